@@ -2,13 +2,13 @@
 
 use super::Report;
 
-/// The checks that the product still breaks in the gate's runs.
-pub(super) const FAILING: &[&str] = &[
-    "members/false-death-on-busy-streams",
-    "keys/ready-while-tags-change",
-    "keys/expiry-uncovers",
-    "keys/expiry-after-slow-transfer",
-    "calls/starvation",
+/// The checks that the product still breaks, each with the number of the gate's runs in which it may fail.
+pub(super) const FAILING: &[(&str, usize)] = &[
+    ("keys/ready-while-tags-change", 3),
+    ("keys/expiry-uncovers", 8),
+    ("keys/expiry-after-slow-transfer", 6),
+    // Without UDP, calls that overload the holder's link stall the stream that carries its renewals.
+    ("leases/loss", 1),
 ];
 
 /// The runs in which each check must apply.
@@ -27,10 +27,11 @@ impl Report {
         for (check, coverage) in self.coverage() {
             let name = check.name;
             let failures = coverage.failures;
-            match (self.tolerated.contains(&name), failures) {
-                (false, 1..) => problems.push(format!("{name} fails in {failures} of the runs")),
-                (true, 0) => problems.push(format!("{name} holds, so remove it from {}", file!())),
-                _ => {}
+            let tolerated = self.tolerated_failures(check);
+            if failures > tolerated {
+                problems.push(format!("{name} fails in {failures} of the runs"));
+            } else if failures == 0 && tolerated > 0 {
+                problems.push(format!("{name} holds, so remove it from {}", file!()));
             }
             if coverage.applied < MIN_APPLIED {
                 let applied = coverage.applied;
@@ -50,7 +51,7 @@ mod tests {
     const NAME: &str = "leases/token";
 
     /// Returns the problems of nine runs in which a check holds, and one more.
-    fn problems(tolerated: &'static [&str], last: Result<Verdict, String>) -> Vec<String> {
+    fn problems(tolerated: &'static [(&str, usize)], last: Result<Verdict, String>) -> Vec<String> {
         let checks = Check::of(Subject::All).filter(|it| it.name == NAME).collect();
         let mut runs: Vec<(u64, Verdicts)> = (1..10).map(|seed| (seed, Ok(vec![Ok(1)]))).collect();
         runs.push((10, last.map(|verdict| vec![verdict])));
@@ -61,9 +62,17 @@ mod tests {
     fn check_must_fail_exactly_if_it_is_listed() {
         let broken = || Ok(Err("broken".into()));
         assert_eq!(problems(&[], Ok(Ok(1))), [""; 0]);
-        assert_eq!(problems(&[NAME], broken()), [""; 0]);
+        assert_eq!(problems(&[(NAME, 1)], broken()), [""; 0]);
         assert_eq!(problems(&[], broken()), ["leases/token fails in 1 of the runs"]);
-        assert!(problems(&[NAME], Ok(Ok(1)))[0].starts_with("leases/token holds"));
+        assert!(problems(&[(NAME, 1)], Ok(Ok(1)))[0].starts_with("leases/token holds"));
+    }
+
+    #[test]
+    fn listed_check_must_not_fail_more_often() {
+        let checks = Check::of(Subject::All).filter(|it| it.name == NAME).collect();
+        let runs = (1..=10).map(|seed| (seed, Ok(vec![Err("broken".into())]))).collect();
+        let report = Report { subject: Subject::All, checks, tolerated: &[(NAME, 9)], runs };
+        assert_eq!(report.gate_problems(), ["leases/token fails in 10 of the runs"]);
     }
 
     #[test]
@@ -73,12 +82,12 @@ mod tests {
 
     #[test]
     fn panic_is_never_tolerated() {
-        assert_eq!(problems(&[NAME], Err("planted".into()))[0], "seed 10 panics");
+        assert_eq!(problems(&[(NAME, 1)], Err("planted".into()))[0], "seed 10 panics");
     }
 
     #[test]
     fn failing_checks_exist() {
-        for name in FAILING {
+        for (name, _) in FAILING {
             assert!(Check::of(Subject::All).any(|it| it.name == *name), "{name}");
         }
     }

@@ -35,7 +35,8 @@ pub struct Guarantees {
     /// Apply only this check, such as keys/ready-early. The runs stay the same.
     #[arg(long, value_name = "NAME")]
     pub check: Option<String>,
-    /// Succeed if exactly the checks that are known to fail do so, and each check applies in ten runs.
+    /// Succeed if exactly the checks that are known to fail do so, no more often than known, and each check applies in
+    /// ten runs.
     #[arg(long, conflicts_with = "check")]
     pub gate: bool,
 }

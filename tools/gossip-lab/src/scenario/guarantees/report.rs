@@ -13,8 +13,8 @@ use crate::scenario::{Curve, Error, Outcome};
 pub struct Report {
     pub(super) subject: Subject,
     pub(super) checks: Vec<&'static Check>,
-    /// The checks whose failures are reported, but are no error.
-    pub(super) tolerated: &'static [&'static str],
+    /// The checks whose failures are reported, but are no error up to a number of runs.
+    pub(super) tolerated: &'static [(&'static str, usize)],
     /// By seed.
     pub(super) runs: Vec<(u64, Verdicts)>,
 }
@@ -60,9 +60,14 @@ impl Report {
         findings
     }
 
-    /// Returns the first finding that is not tolerated.
+    /// Returns the number of runs in which a check may fail.
+    pub(super) fn tolerated_failures(&self, check: &Check) -> usize {
+        self.tolerated.iter().find(|(name, _)| *name == check.name).map_or(0, |(_, runs)| *runs)
+    }
+
+    /// Returns the first finding of a check that must always hold.
     fn first_error(&self) -> Option<Finding<'_>> {
-        let is_tolerated = |check: &Check| self.tolerated.contains(&check.name);
+        let is_tolerated = |check: &Check| self.tolerated_failures(check) > 0;
         self.findings().into_iter().find(|it| !it.check.is_some_and(is_tolerated))
     }
 

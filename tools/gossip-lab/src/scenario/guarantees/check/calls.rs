@@ -5,7 +5,7 @@ use std::time::Duration;
 use gossip_tokio::direct::{CallError, SendError};
 
 use super::Sentence::{Goal, Guarantee};
-use super::progress::{MIN_FAIR_SHARE, Sample, Success, Undisturbed, latency_recovers};
+use super::progress::{Sample, Success, Undisturbed, latency_recovers};
 use super::{Cases, Check, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Request, RequestError};
 use crate::scenario::guarantees::plan::{Fault, FaultKind, LoadKind, Transport};
@@ -44,13 +44,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "calls/starvation",
         sentence: Goal("Under overload, no caller or topic starves."),
-        evaluate: |run| no_caller_starves(run, MIN_FAIR_SHARE),
-    },
-    // While the previous check is listed as failing, this one bounds how far it may fail.
-    Check {
-        name: "calls/severe-starvation",
-        sentence: Goal("Under overload, every caller and topic makes progress."),
-        evaluate: |run| no_caller_starves(run, MIN_FAIR_SHARE / 2.0),
+        evaluate: no_caller_starves,
     },
     Check {
         name: "calls/reset",
@@ -217,9 +211,9 @@ fn nothing_fails_without_a_fault(run: &Run<'_>) -> Verdict {
     each(run.history.requests.iter().filter(has_time), |request| request.violation_unless_ok(run))
 }
 
-fn no_caller_starves(run: &Run<'_>, min_part: f64) -> Verdict {
+fn no_caller_starves(run: &Run<'_>) -> Verdict {
     let flows = run.history.requests.iter().map(|it| (it.load, it.process));
-    undisturbed(run).map_or(Ok(0), |it| it.starvation(min_part, flows, successes(run)))
+    undisturbed(run).map_or(Ok(0), |it| it.starvation(flows, successes(run)))
 }
 
 /// Iterates over the requests of a light load that a fault can have affected, each with those faults. Their members

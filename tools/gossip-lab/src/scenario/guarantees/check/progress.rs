@@ -13,7 +13,7 @@ const MIN_GOODPUT: f64 = 0.8;
 const MIN_PEAK: f64 = 0.1;
 
 /// A flow starves with less than this part of its fair share.
-pub(super) const MIN_FAIR_SHARE: f64 = 0.25;
+const MIN_FAIR_SHARE: f64 = 0.25;
 
 /// The operations that a rate must rest on. With fewer, one more or less would decide.
 const MIN_OPERATIONS: f64 = 40.0;
@@ -106,7 +106,6 @@ impl<'r> Undisturbed<'r> {
     /// Compares what each member got through on each topic with a part of its fair share of the goodput.
     pub(super) fn starvation(
         &self,
-        min_part: f64,
         flows: impl Iterator<Item = (usize, usize)>,
         successes: impl Iterator<Item = Success>,
     ) -> Verdict {
@@ -132,7 +131,7 @@ impl<'r> Undisturbed<'r> {
             if fair < MIN_OPERATIONS {
                 continue;
             }
-            cases.add((operations < min_part * fair).then(|| {
+            cases.add((operations < MIN_FAIR_SHARE * fair).then(|| {
                 let name = self.run.name(process);
                 let size = load.size;
                 format!(

@@ -177,7 +177,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
                 .filter(|it| it.ended.unwrap().0 > HALF_TIME)
                 .for_each(fail_early);
         }),
-        "calls/starvation" | "calls/severe-starvation" => (&BUSY_CALLS, |it| {
+        "calls/starvation" => (&BUSY_CALLS, |it| {
             it.requests.iter_mut().filter(|it| it.process == 0).for_each(fail_early);
         }),
         "calls/reset" => (&FAULTY, |it| fail_early(request(it, 3, 53))),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Sentence::{Goal, Guarantee};
-use super::progress::{MIN_FAIR_SHARE, Sample, Success, Undisturbed, latency_recovers};
+use super::progress::{Sample, Success, Undisturbed, latency_recovers};
 use super::{Check, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Gap, Message};
 use crate::scenario::guarantees::plan::LoadKind;
@@ -189,5 +189,5 @@ fn no_topic_starves(run: &Run<'_>) -> Verdict {
     }
     let Some(undisturbed) = undisturbed(run) else { return Ok(0) };
     let flows = run.history.messages.iter().map(|it| (it.load, it.process));
-    undisturbed.starvation(MIN_FAIR_SHARE, flows, deliveries(run))
+    undisturbed.starvation(flows, deliveries(run))
 }
