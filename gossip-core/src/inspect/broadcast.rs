@@ -161,6 +161,9 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeO
     if copy.topic.check != 0 {
         fields.hash("topic check", copy.topic.check);
     }
+    if copy.is_check_signed {
+        fields.fixed("check is signed", 1, true);
+    }
 }
 
 fn origin(fields: &mut Fields<'_>, OriginName { short, generation_tag }: OriginName) {

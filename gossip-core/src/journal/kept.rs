@@ -58,8 +58,8 @@ pub(crate) struct KeptMessage {
     pub(crate) published: i64,
     pub(crate) received: Instant,
     pub(crate) topic: Topic,
-    /// Whether the topic's check is reliable. No signature covers it, so in signed mode it must come from the origin.
-    pub(crate) is_check_trusted: bool,
+    /// See [`MessageCopy::is_check_signed`].
+    pub(crate) is_check_signed: bool,
     pub(crate) order: Order,
     /// See [`MessageCopy::is_batched`].
     pub(crate) is_batched: bool,
@@ -81,7 +81,7 @@ impl KeptMessage {
             published: published_at(now, copy.age.into()),
             received: now,
             topic: copy.topic,
-            is_check_trusted: true,
+            is_check_signed: copy.is_check_signed,
             order: copy.order,
             is_batched: copy.is_batched,
             fragment: copy.fragment,
@@ -106,6 +106,7 @@ impl KeptMessage {
             hops: self.hops.saturating_add(1),
             order: self.order,
             topic: self.topic,
+            is_check_signed: self.is_check_signed,
             fragment: self.fragment,
             is_batched: self.is_batched,
             part,
@@ -137,10 +138,15 @@ impl KeptMessage {
     pub(crate) fn proof(&self, origin: OriginName) -> Vec<u8> {
         let Some(signature) = self.signature.as_deref() else { return Vec::new() };
         let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
-        // The check is unsigned, and so proves nothing.
-        let topic = Topic::from_short(self.topic.short);
-        let copy = MessageCopy { age: 0, hops: 0, topic, payload: &digest(&self.payload), ..copy };
+        // An unsigned check proves nothing.
+        let copy = if self.is_check_signed { copy } else { copy.without_check() };
+        let copy = MessageCopy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
         postcard::to_vec(&(copy, Rest(signature), copy.trailer())).unwrap_or_default()
+    }
+
+    /// Returns whether the topic's check is as trustworthy as the payload.
+    pub(crate) fn is_check_trusted(&self) -> bool {
+        self.is_check_signed || self.signature.is_none()
     }
 
     pub(crate) fn age(&self, now: Instant) -> u32 {

@@ -166,6 +166,7 @@ fn message(sequence: u64) -> MessageCopy<'static> {
         hops: 1,
         order: Order::Fifo,
         topic: TOPIC,
+        is_check_signed: false,
         fragment: None,
         is_batched: false,
         part: Part::Leaf,

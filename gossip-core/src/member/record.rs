@@ -26,10 +26,13 @@ pub(crate) type Meta = SmallVec<u8, 16>;
 ///
 /// In a claim, the top two bits of the first byte flag the [`Group`]s that the member is not in. Both bytes are
 /// hashed and signed.
-pub(crate) const VERSIONS: [u8; 2] = [0, 4];
+pub(crate) const VERSIONS: [u8; 2] = [0, 5];
 
 /// The minor wire version of release 0.1.4, which this build expects of every member.
 const REQUIRED_VERSION: u8 = 4;
+
+/// The first minor wire version in which a signature can cover a topic's check.
+const SIGNED_CHECK_VERSION: u8 = 5;
 
 /// The lifecycle stage that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -272,6 +275,11 @@ impl<A> Member<A> {
     #[must_use]
     pub fn is_outdated(&self) -> bool {
         self.claim.versions[1] < REQUIRED_VERSION
+    }
+
+    /// Returns whether the member can verify a signature that covers a topic's check.
+    pub(crate) fn verifies_topic_checks(&self) -> bool {
+        self.claim.versions[1] >= SIGNED_CHECK_VERSION
     }
 
     pub(crate) fn is_live_in(&self, group: Group) -> bool {

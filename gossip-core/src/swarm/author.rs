@@ -6,12 +6,12 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::subtree::Name;
+use crate::NodeId;
 use crate::id::ShortId;
 use crate::journal::author::{Author, AuthorRef};
 use crate::journal::message::MessageCopy;
 use crate::signed::{Proofs, Signature, Statement};
 use crate::wire::{Bytes, Reader};
-use crate::{NodeId, Topic};
 
 /// Returns an author's name. It is a cryptographic hash, so that no other author can take over its sequence numbers.
 pub(super) fn name(author: AuthorRef<'_>) -> Name {
@@ -63,7 +63,7 @@ pub(super) fn sign(proofs: &Proofs, copy: &MessageCopy<'_>) -> Box<Signature> {
 
 /// Returns the fields that the origin signs with the payload.
 fn signed_fields(copy: &MessageCopy<'_>) -> impl Serialize {
-    // Proofs and members of 0.1.4 drop a topic's check, so a signature over it would make honest relays look forged.
-    let unchecked = MessageCopy { topic: Topic::from_short(copy.topic.short), ..*copy };
-    (copy.origin.short, copy.signed(), unchecked.trailer())
+    // Members of 0.1.4 drop a topic's check, so a signature over it would make honest relays look forged.
+    let copy = copy.without_check();
+    (copy.origin.short, copy.signed(), copy.trailer())
 }

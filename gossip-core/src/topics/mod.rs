@@ -160,6 +160,13 @@ impl<A: Address> Protocol<A> for Topics {
     }
 
     fn flush(&mut self, base: &mut Membership<A>) {
+        if base.is_signed()
+            && !self.broadcast.knows_members
+            && base.state.table.live_count() > 0
+            && base.has_all_members()
+        {
+            self.broadcast.knows_members = true;
+        }
         if self.broadcast.is_dirty() || self.queries.is_dirty() {
             self.flush_queries(base);
             self.broadcast.cache_timeout();

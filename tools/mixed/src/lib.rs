@@ -233,3 +233,17 @@ fn keys_converge_among_busy_peers_that_are_all_old() {
     write_until(&mut cluster, 2_000, present::Node::is_stopped);
     assert!(cluster.nodes[..3].iter().any(|node| node.get("before leaving").is_some()));
 }
+
+#[test]
+fn old_members_verify_what_a_newcomer_publishes_while_it_joins() {
+    // The newcomer meets a current member first.
+    let mut cluster = Cluster::of(&[CURRENT, OLD, OLD]);
+    cluster.add(CURRENT);
+    for _ in 0..1_000 {
+        cluster.nodes[3].publish_hello(cluster.now);
+        cluster.run_for(1);
+    }
+    cluster.run_for(20_000);
+    assert_eq!(cluster.events, Events { messages: 4 * 1_000, gaps: 0, suspicions: 0 });
+    assert!(cluster.nodes.iter().all(|node| node.refused_signatures() == 0));
+}

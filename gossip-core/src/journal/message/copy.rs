@@ -120,6 +120,7 @@ pub(crate) struct ContinuationCount {
 pub(crate) struct Trailer {
     continuation_count: ContinuationCount,
     topic_check: u32,
+    is_check_signed: bool,
 }
 
 impl Trailer {
@@ -130,14 +131,20 @@ impl Trailer {
         // The recent continuations are among the total, so a total of zero implies their count.
         let recent = if total == 0 { 0 } else { reader.varint().unwrap_or(0).min(total) };
         let topic_check = reader.fixed32().unwrap_or(0);
-        Self { continuation_count: ContinuationCount { total, recent }, topic_check }
+        let is_check_signed = topic_check != 0 && reader.byte() == Some(1);
+        Self {
+            continuation_count: ContinuationCount { total, recent },
+            topic_check,
+            is_check_signed,
+        }
     }
 }
 
 impl Serialize for Trailer {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { continuation_count: ContinuationCount { total, recent }, topic_check } = *self;
-        let mut tuple = serializer.serialize_tuple(3)?;
+        let Self { continuation_count, topic_check, is_check_signed } = *self;
+        let ContinuationCount { total, recent } = continuation_count;
+        let mut tuple = serializer.serialize_tuple(4)?;
         if total != 0 || topic_check != 0 {
             tuple.serialize_element(&total)?;
         }
@@ -147,8 +154,18 @@ impl Serialize for Trailer {
         if topic_check != 0 {
             tuple.serialize_element(&topic_check.to_le_bytes())?;
         }
+        if is_check_signed {
+            tuple.serialize_element(&true)?;
+        }
         tuple.end()
     }
+}
+
+/// The last of a copy's [signed](MessageCopy::signed) fields. Without a check, it has no bytes.
+#[derive(Serialize)]
+struct SignedCheck {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    check: Option<[u8; 4]>,
 }
 
 /// A copy of a message, or of a fragment.
@@ -165,6 +182,8 @@ pub(crate) struct MessageCopy<'a> {
     pub(crate) hops: u8,
     pub(crate) order: Order,
     pub(crate) topic: Topic,
+    /// Whether the origin's signature covers the topic's check. Members of 0.1.4 cannot verify such a signature.
+    pub(crate) is_check_signed: bool,
     pub(crate) fragment: Option<Fragment>,
     /// Whether this is a small message from a standing queue, which travels like a fragment.
     pub(crate) is_batched: bool,
@@ -218,7 +237,7 @@ impl<'a> MessageCopy<'a> {
         let len = usize::try_from(reader.varint()?).ok()?;
         let payload = reader.slice(len)?;
         let order = if has(FIFO) { Order::Fifo } else { Order::None };
-        let Trailer { continuation_count, topic_check } = Trailer::read(reader.0);
+        let Trailer { continuation_count, topic_check, is_check_signed } = Trailer::read(reader.0);
         Some(Self {
             origin,
             sequence,
@@ -228,6 +247,7 @@ impl<'a> MessageCopy<'a> {
             hops,
             order,
             topic: Topic { short, check: topic_check },
+            is_check_signed,
             fragment,
             is_batched: has(BATCHED),
             part,
@@ -237,7 +257,13 @@ impl<'a> MessageCopy<'a> {
     }
 
     pub(crate) fn trailer(&self) -> Trailer {
-        Trailer { continuation_count: self.continuation_count, topic_check: self.topic.check }
+        let Self { continuation_count, topic, is_check_signed, .. } = *self;
+        Trailer { continuation_count, topic_check: topic.check, is_check_signed }
+    }
+
+    /// Returns the copy as a member of 0.1.4 sees it.
+    pub(crate) fn without_check(self) -> Self {
+        Self { topic: Topic::from_short(self.topic.short), is_check_signed: false, ..self }
     }
 
     pub(crate) fn class(&self) -> Class {
@@ -251,8 +277,6 @@ impl<'a> MessageCopy<'a> {
     }
 
     /// Returns the fields that the origin signs along with the payload. Relays never change them.
-    ///
-    /// The topic's check is not among them, because members of 0.1.4 could not verify the signature.
     pub(crate) fn signed(&self) -> impl Serialize + use<> {
         let Self { sequence, predecessor, recent, topic, .. } = *self;
         let fragment = self.fragment.map(|part| (part.distance, part.index, part.count));
@@ -266,6 +290,7 @@ impl<'a> MessageCopy<'a> {
             is_ordered,
             topic.short.to_le_bytes(),
             fragment,
+            SignedCheck { check: self.is_check_signed.then(|| topic.check.to_le_bytes()) },
         )
     }
 

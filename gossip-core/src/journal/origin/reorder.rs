@@ -135,7 +135,7 @@ impl Origin {
         let first = self.get(entry.base);
         let topic =
             Topic { short: entry.short_topic, check: first.map_or(0, |kept| kept.topic.check) };
-        let is_check_trusted = first.is_some_and(|kept| kept.is_check_trusted);
+        let is_check_trusted = first.is_some_and(KeptMessage::is_check_trusted);
         CompleteMessage { topic, is_check_trusted, number, age, hops, payload }
     }
 
@@ -152,7 +152,7 @@ impl Origin {
         let last = self.fragments_of(entry).rev().find_map(|kept| self.provable(kept));
         self.raise_head(last.unwrap_or_default());
         // Without a trusted check, the payload may belong to any topic with its short hash.
-        let first = self.get(base).filter(|kept| kept.is_check_trusted);
+        let first = self.get(base).filter(|kept| kept.is_check_trusted());
         let topic =
             Topic { short: entry.short_topic, check: first.map_or(0, |kept| kept.topic.check) };
         Some((topic, self.number(entry)))

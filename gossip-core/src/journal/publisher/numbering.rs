@@ -69,7 +69,7 @@ impl Numbering {
             published: published_at(now, 0),
             received: now,
             topic,
-            is_check_trusted: true,
+            is_check_signed: false,
             order,
             is_batched,
             fragment,

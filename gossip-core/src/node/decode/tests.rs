@@ -35,6 +35,7 @@ use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, Sy
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::KeyShare;
+use crate::signed::{Proofs, Statement};
 use crate::topics::query::message::{Answer, Call, QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::keys::{
@@ -47,10 +48,10 @@ use crate::wire::kind::{
     SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
 };
 use crate::wire::vector::{check_written, hex, parse};
-use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
+use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, frames, open};
 use crate::{
-    Config, Epoch, Incarnation, Instant, Local, MAX_META, Node, NodeId, Order, SealKey, Suite,
-    Topic,
+    Config, Epoch, Identity, Incarnation, Instant, Local, MAX_META, Node, NodeId, Order, SealKey,
+    Suite, Topic,
 };
 
 /// A kind that no module owns.
@@ -374,6 +375,7 @@ fn copy() -> MessageCopy<'static> {
         hops: 2,
         order: Order::Fifo,
         topic: Topic::from_short(Topic::new("deploy").short),
+        is_check_signed: false,
         fragment: None,
         is_batched: false,
         part: Part::Span(Span::All(part)),
@@ -398,6 +400,29 @@ fn vector_copy_with_check() {
     check_copy(include_str!("../../../tests/vectors/copy_with_check.hex"), copy);
 }
 
+#[test]
+fn vector_copy_with_signed_check() {
+    let cluster = HashKey::of_signed_cluster("vectors");
+    let identity = Identity::new([7; 32]);
+    let short = cluster.short(&identity.id());
+    let generation_tag = cluster.target_tag(&identity.id(), incarnation(300));
+    let copy = MessageCopy {
+        origin: OriginName { short, generation_tag },
+        hops: 1,
+        topic: Topic::new("deploy"),
+        is_check_signed: true,
+        ..copy()
+    };
+    let proofs = Proofs::new(identity, cluster, HashKey::new(1, 2));
+    let signature = proofs.sign(Statement::Copy, &copy.signed(), copy.payload);
+    let vector = include_str!("../../../tests/vectors/copy_with_signed_check.hex");
+    let messages = check_written(vector, cluster.mark(), short, |writer| {
+        assert!(writer.put(COPY, &(copy, Rest(&signature), copy.trailer())));
+    });
+    let (_, body) = frames(&messages).next().unwrap().unwrap();
+    assert_eq!(MessageCopy::read(body), Some(copy));
+}
+
 /// The fragment size does not allow for the check, which has to fit where a continuation has larger numbers.
 #[test]
 fn check_fits_into_the_overhead_of_a_copy() {
@@ -408,6 +433,7 @@ fn check_fits_into_the_overhead_of_a_copy() {
         recent: most,
         age: u32::MAX,
         topic: Topic::new("deploy"),
+        is_check_signed: true,
         fragment: Some(Fragment::new(0, 0, 1 << 16)),
         payload: &[0; 60_000],
         continuation_count: ContinuationCount { total: most, recent: most },
@@ -746,6 +772,7 @@ fn every_message<'a>(
         hops: target_tag as u8,
         order: if flag { Order::Fifo } else { Order::None },
         topic: Topic { short: nonce, check: digest },
+        is_check_signed: false,
         fragment: None,
         is_batched: false,
         part: if flag {

@@ -1,11 +1,11 @@
 //! Two topics with the same short hash.
 
-use super::cluster::{Cluster, VICTIM, WITNESS};
+use super::cluster::{Cluster, LIAR, VICTIM, WITNESS};
 use super::*;
 use crate::journal::message::MessageCopy;
 use crate::wire::kind::{COPY, QUESTION};
 use crate::wire::{self, Reader, Rest};
-use crate::{Order, QueryEvent, Targets, Topic, TopicEvent};
+use crate::{Identity, Order, QueryEvent, Targets, Topic, TopicEvent};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -29,6 +29,20 @@ fn topics() -> [Topic; 2] {
 
 fn unsigned(count: usize) -> Cluster {
     Cluster::of(count, |_, local| local)
+}
+
+fn signed(count: usize) -> Cluster {
+    Cluster::of(count, |index, local| local.signed(Identity::new([index; 32])))
+}
+
+/// Returns a signed cluster in which the liar claims the wire version of 0.1.4.
+fn signed_with_old_member() -> Cluster {
+    let mut cluster = Cluster::new();
+    let old = &mut cluster.nodes[LIAR];
+    old.membership.state.table.claim(cluster.now, |claim| claim.versions[1] = 4);
+    old.set_meta(cluster.now, b"old").unwrap();
+    cluster.run_for(5_000);
+    cluster
 }
 
 fn publish(cluster: &mut Cluster, topic: Topic, len: usize, order: Order) {
@@ -76,12 +90,29 @@ fn without_check(body: &[u8]) -> Vec<u8> {
     postcard::to_vec(&(copy, Rest(signature), Rest(&surplus))).unwrap()
 }
 
+/// Returns the body of the copy that the publisher is about to send.
+fn next_copy(cluster: &Cluster) -> Vec<u8> {
+    let mark = cluster.nodes[VICTIM].membership.state.transport.mark;
+    let mut buf = [0; 1_200];
+    let sent = cluster.nodes[VICTIM].clone().poll_transmit(cluster.now, &mut buf).unwrap();
+    let (_, messages) = wire::open(sent.bytes, mark).unwrap();
+    let (_, body) = wire::frames(messages).map(Result::unwrap).find(|it| it.0 == COPY).unwrap();
+    body.to_vec()
+}
+
+/// Lets the liar get the next copy to the witness first, with other bytes after its signature.
+fn relay_first(cluster: &mut Cluster, trailer: &[u8]) {
+    let altered = [&without_check(&next_copy(cluster))[..], trailer].concat();
+    cluster.lie(WITNESS, COPY, &Rest(&altered));
+}
+
 #[test]
 fn message_reaches_only_its_own_topic() {
     let [own, other] = topics();
-    for order in [Order::Fifo, Order::None] {
-        // Enough members that some copies pass a relay.
-        let mut cluster = unsigned(20);
+    // Enough members that some copies pass a relay.
+    for (mut cluster, order) in
+        [(unsigned(20), Order::Fifo), (unsigned(20), Order::None), (signed(20), Order::Fifo)]
+    {
         cluster.nodes.iter_mut().for_each(|node| node.subscribe(own));
         cluster.nodes[WITNESS].subscribe(other);
         for (topic, len) in [(other, 1), (own, 1), (other, LARGE), (own, LARGE), (other, 0)] {
@@ -158,7 +189,7 @@ fn copy_without_a_check_reaches_both_topics() {
     let mut topics = topics();
     topics.sort();
     let [first, second] = topics;
-    for mut cluster in [unsigned(2), Cluster::new()] {
+    for mut cluster in [unsigned(2), signed_with_old_member()] {
         cluster.nodes[WITNESS].subscribe(first);
         cluster.nodes[WITNESS].subscribe(second);
         publish(&mut cluster, second, 1, Order::Fifo);
@@ -172,35 +203,64 @@ fn copy_without_a_check_reaches_both_topics() {
 }
 
 #[test]
-fn signed_copy_from_its_origin_causes_no_gap_on_the_other_topic() {
+fn relay_cannot_alter_or_strip_a_signed_check() {
     let [own, other] = topics();
-    let mut cluster = Cluster::new();
-    for node in [VICTIM, WITNESS] {
-        cluster.nodes[node].subscribe(own);
-    }
-    publish(&mut cluster, other, 1, Order::Fifo);
-    publish(&mut cluster, own, 1, Order::Fifo);
-    cluster.run_for(60_000);
-    for node in [VICTIM, WITNESS] {
-        assert_eq!(reports(&mut cluster, node), [Message(own, 2)]);
+    let other_check = [&[0][..], &other.check.to_le_bytes()].concat();
+    let own_check = [&[0][..], &own.check.to_le_bytes()].concat();
+    for trailer in [vec![], own_check, other_check.clone(), [other_check, vec![1]].concat()] {
+        let mut cluster = Cluster::new();
+        cluster.nodes[WITNESS].subscribe(own);
+        cluster.nodes[WITNESS].subscribe(other);
+        publish(&mut cluster, own, 1, Order::Fifo);
+        relay_first(&mut cluster, &trailer);
+        assert_eq!(cluster.nodes[WITNESS].stats().proofs.forged, 1);
+        cluster.run_for(60_000);
+        assert_eq!(reports(&mut cluster, WITNESS), [Message(own, 1)]);
     }
 }
 
 #[test]
-fn relay_that_alters_the_check_of_a_signed_copy_causes_a_gap() {
+fn head_proves_a_lost_message_with_a_signed_check() {
     let [own, _] = topics();
     let mut cluster = Cluster::new();
     cluster.nodes[WITNESS].subscribe(own);
+    cluster.down.push(WITNESS);
     publish(&mut cluster, own, 1, Order::Fifo);
-    let mark = cluster.nodes[VICTIM].membership.state.transport.mark;
-    let mut buf = [0; 1_200];
-    let sent = cluster.nodes[VICTIM].clone().poll_transmit(cluster.now, &mut buf).unwrap();
-    let (_, messages) = wire::open(sent.bytes, mark).unwrap();
-    let (_, body) = wire::frames(messages).map(Result::unwrap).find(|it| it.0 == COPY).unwrap();
-    let altered = [&without_check(body)[..], &[0, 1, 2, 3, 4]].concat();
-    cluster.lie(WITNESS, COPY, &Rest(&altered));
+    cluster.run_for(120_000);
+    cluster.down.clear();
+    cluster.run_for(120_000);
+    assert_eq!(reports(&mut cluster, WITNESS), [Gap(own, 1, 1)]);
+    assert_eq!(cluster.nodes[WITNESS].stats().proofs.forged, 0);
+}
+
+#[test]
+fn relay_that_alters_an_unsigned_check_causes_a_gap() {
+    let [own, other] = topics();
+    let mut cluster = signed_with_old_member();
+    cluster.nodes[WITNESS].subscribe(own);
+    cluster.nodes[VICTIM].subscribe(other);
+    publish(&mut cluster, own, 1, Order::Fifo);
+    relay_first(&mut cluster, &[0, 1, 2, 3, 4]);
     cluster.run_for(60_000);
     assert_eq!(reports(&mut cluster, WITNESS), [Gap(own, 1, 1)]);
+    assert_eq!(reports(&mut cluster, VICTIM), [], "the publisher trusts itself");
+}
+
+#[test]
+fn check_stays_unsigned_until_an_old_member_is_forgotten() {
+    let [own, _] = topics();
+    let mut cluster = signed_with_old_member();
+    let signs_check = |cluster: &mut Cluster| {
+        publish(cluster, own, 1, Order::Fifo);
+        MessageCopy::read(&next_copy(cluster)).unwrap().is_check_signed
+    };
+    cluster.down.push(LIAR);
+    cluster.run_for(120_000);
+    assert_eq!(cluster.nodes[VICTIM].live_peer_count(), 3);
+    assert!(!signs_check(&mut cluster));
+    let retention = cluster.nodes[VICTIM].config().members.retention;
+    cluster.run_for(retention.as_millis() as u64);
+    assert!(signs_check(&mut cluster));
 }
 
 #[test]

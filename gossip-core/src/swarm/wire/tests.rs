@@ -108,6 +108,7 @@ fn copy(author: &Author) -> MessageCopy<'static> {
         hops: 2,
         order: Order::Fifo,
         topic: TOPIC,
+        is_check_signed: false,
         fragment: None,
         is_batched: false,
         part: Part::Leaf,

@@ -128,6 +128,8 @@ pub(crate) struct Broadcast {
     checks: Checks,
     recheck: Option<Recheck>,
     copy_acks: copy_acks::DelayedAcks,
+    /// Whether this signed node has ever agreed with peers on the member list.
+    pub(crate) knows_members: bool,
 }
 
 impl Broadcast {
@@ -155,6 +157,7 @@ impl Broadcast {
             checks: Checks::new(secret),
             recheck: None,
             copy_acks: copy_acks::DelayedAcks::new(),
+            knows_members: false,
         }
     }
 
@@ -188,9 +191,6 @@ impl Broadcast {
             }
         };
         kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.last_signature()));
-        // After a restart, the origin is only a relay of its earlier messages.
-        kept.is_check_trusted = cx.table.proofs.is_none()
-            || (from == Some(id) && find_origin(cx.table, name).is_some());
         let packet = delegate::packet(cx.now, id, name, &kept, copy.part);
         self.sender.on_received(&packet);
         self.journal.keep(cx, name, kept, from);

@@ -15,7 +15,7 @@ use crate::journal::topic::{Order, Topic};
 use crate::member::Group;
 use crate::membership::context::Context;
 use crate::signed::Statement;
-use crate::{Address, CommandError, Event, Instant};
+use crate::{Address, CommandError, Event, Instant, Member};
 
 /// The send buffer's [headroom](Offer::headroom) for each relay that a burst can reach, and the number of those.
 ///
@@ -112,10 +112,15 @@ impl Broadcast {
         self.origin_or_insert(cx, name);
         let Some(origin) = self.journal.window.get_mut(&name) else { return };
         let mut kept = self.publisher.numbering.number(cx.now, Instant::ORIGIN, origin, piece);
-        kept.signature = cx.table.proofs.as_ref().map(|proofs| {
+        if let Some(proofs) = &cx.table.proofs {
+            // Dead members count too, because they may only be cut off.
+            kept.is_check_signed = kept.topic.check != 0
+                && self.knows_members
+                && cx.table.members().all(Member::verifies_topic_checks);
             let copy = kept.copy(name, cx.now, Part::Leaf);
-            Box::new(proofs.sign(Statement::Copy, &copy.signed(), copy.payload))
-        });
+            kept.signature =
+                Some(Box::new(proofs.sign(Statement::Copy, &copy.signed(), copy.payload)));
+        }
         if kept.sequence > self.retention.owed_through {
             // No ack is missing, so the message does not count as unsent.
             kept.forward_state = ForwardState::Forwarded;

@@ -77,6 +77,7 @@ impl Bench {
             hops: 1,
             order: Order::Fifo,
             topic: TOPIC,
+            is_check_signed: false,
             fragment: None,
             is_batched: false,
             part: Part::Leaf,
