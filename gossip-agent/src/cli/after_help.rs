@@ -55,8 +55,9 @@ To rotate a key, finish each step on all machines before starting the next:
   5. Check that `gossip seal list` no longer shows the old key.
 
 To exclude a running machine, take these steps only on the others, without --learn-keys.
-Start step 3 with `gossip seal promote NEW --force`, and step 4 with
-`gossip seal remove ID --force` for every key but the new one.";
+In step 2, wait until only that machine is missing the new key. Start step 3 with
+`gossip seal promote NEW --force`, and step 4 with `gossip seal remove ID --force`
+for every key but the new one.";
 
 pub(super) const TOKEN: &str = "\
 Examples:

@@ -92,6 +92,8 @@ fn cli_needs_no_token_for_an_agent_whose_socket_it_can_open() {
         |arguments: &[&str]| outcome(gossip(arguments).args(["--agent", &agent.http()]));
     assert_eq!(over_http(&["kv", "set", "a", "1"]).0, 0);
     assert_eq!(printed(&agent, &["kv", "get", "a"]), "1");
+    let by_name = agent.http().replace("127.0.0.1", "localhost");
+    assert_eq!(outcome(&mut gossip(&["info", "--agent", &by_name])).0, 0);
 
     // As through a tunnel, the path in the response now leads to a different agent.
     fs::rename(other.socket(), agent.socket()).unwrap();

@@ -2,10 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 use std::rc::Rc;
 
 use gossip_tokio::{SealKey, Suite};
-use rustix::process::Signal;
+use rustix::process::{Signal, geteuid};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -227,13 +229,46 @@ fn wrong_key_file_that_a_reload_refuses_loses_no_saved_key() {
     add(&first, 'b', &[]);
     seal(&first, &["promote", &id('b')]);
     seal(&first, &["remove", &id('a')]);
+    add(&first, 'c', &[]);
     let _second = start("second", "b", &["--key-file", "keys", "--join", &first.address()]);
     first.until("up", 2);
     for _ in 0..2 {
         let (status, text) = reload(&first, "x");
         assert!(status == 1 && text.contains(&format!("{} not retired yet", id('b'))), "{text}");
     }
-    assert_eq!(keyring(&restart(first, "a", &FILES)), "b");
+    assert_eq!(keyring(&restart(first, "a", &FILES)), "bc");
+}
+
+#[test]
+fn start_without_the_key_file_loses_no_saved_key() {
+    let agent = start("first", "a", &FILES);
+    add(&agent, 'b', &[]);
+    seal(&agent, &["promote", &id('b')]);
+    let agent = restart(agent, "a", &FILES[2..]);
+    assert_eq!(keyring(&agent), "b");
+    assert_eq!(keyring(&restart(agent, "a", &FILES)), "ba");
+}
+
+#[test]
+fn check_skips_a_saved_keyring_that_the_user_cannot_read() {
+    const NOBODY: u32 = 65_534;
+    let dir = tempfile::tempdir().unwrap();
+    write_keys(&dir, "keys", "a");
+    fs::create_dir(dir.path().join("data")).unwrap();
+    fs::write(dir.path().join("data/keyring"), "").unwrap();
+    for (name, mode) in [(".", 0o755), ("keys", 0o644), ("data/keyring", 0)] {
+        fs::set_permissions(dir.path().join(name), fs::Permissions::from_mode(mode)).unwrap();
+    }
+    // Another user may have no access to the build directory.
+    let program = dir.path().join("gossip");
+    assert_eq!(outcome(Command::new("cp").arg(env!("CARGO_BIN_EXE_gossip")).arg(&program)).0, 0);
+    let mut check = Command::new(program);
+    check.args(["agent", "--check", "--bind", "127.0.0.1:0"]).args(FILES);
+    if geteuid().is_root() {
+        check.uid(NOBODY);
+    }
+    let (status, text) = outcome(check.env_clear().current_dir(&dir));
+    assert!(status == 0 && text.contains("keyring was not checked"), "{text}");
 }
 
 #[test]

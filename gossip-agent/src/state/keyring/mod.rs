@@ -64,7 +64,10 @@ impl Keyring {
             return Err(KeyringError::AllRemoved);
         }
         changes.list(&settings.keys, &keys);
-        changes.configured_primary = settings.keys.first().map(|key| key.id());
+        // After a start without it, the same key file must not count as a replacement.
+        if let Some(first) = settings.keys.first() {
+            changes.configured_primary = Some(first.id());
+        }
         changes.configured_mode = settings.seal;
         changes.record(&keys, mode);
         let ring = if keys.is_empty() {

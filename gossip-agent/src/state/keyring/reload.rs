@@ -33,8 +33,17 @@ impl Keyring {
         if self.changes.primary != Some(primary) {
             outcomes.push(Step::Promote.describe(agent, primary, seal.promote(primary)));
         }
-        for id in before.iter().filter(|key| !keys.contains(key)).map(SealKey::id) {
-            outcomes.push(Step::Remove.describe(agent, id, seal.remove(id)));
+        let is_promoted = installed().first() == keys.first();
+        for key in before.iter().filter(|key| !keys.contains(key)) {
+            let id = key.id();
+            // The key file may be the wrong one, and nothing else has the secret of a saved key.
+            outcomes.push(if !is_promoted && self.changes.added.contains(key) {
+                Err(format!(
+                    "encryption key {id} not retired yet: {primary} is not yet the primary key"
+                ))
+            } else {
+                Step::Remove.describe(agent, id, seal.remove(id))
+            });
         }
         let old_mode = seal.mode();
         if old_mode != mode {
@@ -46,9 +55,8 @@ impl Keyring {
             });
         }
 
-        let after = installed();
-        self.changes.list(file, &after);
-        if after.first() == keys.first() {
+        self.changes.list(file, &installed());
+        if is_promoted {
             self.changes.configured_primary = file.first().map(SealKey::id);
         }
         if seal.mode() == mode {
