@@ -32,7 +32,8 @@ impl Display for Insecure {
         let remedy = match self.cause {
             PlaintextCause::NoKeyring => {
                 "create a key with `(umask 077; openssl rand -base64 32 > gossip.key)`, copy it to all members, and \
-                 add `.key_ring(std::fs::read_to_string(\"gossip.key\")?.parse::<KeyRing>()?)` to the builder"
+                 add `.key_ring(std::fs::read_to_string(\"gossip.key\")?.parse::<KeyRing>()?)` to the builder, \
+                 with the adapter's `KeyRing` imported"
             }
             PlaintextCause::SealMode => "set `.mode(SealMode::Require)` on the keyring",
             PlaintextCause::UdpMode => "set `.udp(UdpMode::Off)` on the builder",
