@@ -8,7 +8,7 @@ pub(super) const FAILING: &[(&str, usize)] = &[
     ("keys/expiry-uncovers", 8),
     ("keys/expiry-after-slow-transfer", 6),
     // Without UDP, calls that overload the holder's link stall the stream that carries its renewals.
-    ("leases/loss", 1),
+    ("leases/loss-without-udp", 1),
 ];
 
 /// The runs in which each check must apply.
@@ -73,6 +73,7 @@ mod tests {
         let runs = (1..=10).map(|seed| (seed, Ok(vec![Err("broken".into())]))).collect();
         let report = Report { subject: Subject::All, checks, tolerated: &[(NAME, 9)], runs };
         assert_eq!(report.gate_problems(), ["leases/token fails in 10 of the runs"]);
+        assert_eq!(report.summarize(false).unwrap().1.map(|failure| failure.seed), Some(1));
     }
 
     #[test]

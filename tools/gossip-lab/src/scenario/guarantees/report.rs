@@ -65,9 +65,13 @@ impl Report {
         self.tolerated.iter().find(|(name, _)| *name == check.name).map_or(0, |(_, runs)| *runs)
     }
 
-    /// Returns the first finding of a check that must always hold.
+    /// Returns the first panic, or finding of a check that fails more often than it may.
     fn first_error(&self) -> Option<Finding<'_>> {
-        let is_tolerated = |check: &Check| self.tolerated_failures(check) > 0;
+        let is_tolerated = |check: &Check| {
+            self.coverage().any(|(known, coverage)| {
+                known.name == check.name && coverage.failures <= self.tolerated_failures(check)
+            })
+        };
         self.findings().into_iter().find(|it| !it.check.is_some_and(is_tolerated))
     }
 

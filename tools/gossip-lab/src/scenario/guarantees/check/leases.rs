@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Sentence::{Goal, Guarantee};
 use super::{Check, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Process, Tenure, Turn};
-use crate::scenario::guarantees::plan::Stop;
+use crate::scenario::guarantees::plan::{Stop, Transport};
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -21,7 +21,12 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "leases/loss",
         sentence: Guarantee("A holder that reaches a quorum keeps its lease"),
-        evaluate: holders_keep_their_lease,
+        evaluate: |run| if has_no_udp(run) { Ok(0) } else { holders_keep_their_lease(run) },
+    },
+    Check {
+        name: "leases/loss-without-udp",
+        sentence: Guarantee("A holder that reaches a quorum keeps its lease"),
+        evaluate: |run| if has_no_udp(run) { holders_keep_their_lease(run) } else { Ok(0) },
     },
     Check {
         name: "leases/starvation",
@@ -101,6 +106,10 @@ fn reachable_voters(run: &Run<'_>, process: usize, from: Duration, to: Duration)
 
 fn reaches_quorum(run: &Run<'_>, process: usize, from: Duration, to: Duration) -> bool {
     2 * reachable_voters(run, process, from, to) > run.plan.voters
+}
+
+fn has_no_udp(run: &Run<'_>) -> bool {
+    run.plan.transport == Transport::StreamsAlone
 }
 
 /// A lease lasts less than a duration from its last renewal, so only the end of a tenure can excuse its loss.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use gossip_tokio::direct::{CallError, SendError};
 
 use self::samples::{
-    BUSY_CALLS, BUSY_KEYS, BUSY_STREAMS, BUSY_TOPIC, CALM, CRASH, FAULTY, KEYS, NEWCOMER, REWRITES,
-    Sample, TAGS, idle, load, seconds,
+    BUSY_CALLS, BUSY_KEYS, BUSY_STREAMS, BUSY_TOPIC, CALM, CRASH, FAULTY, KEYS, LEASE_ON_STREAMS,
+    NEWCOMER, REWRITES, Sample, TAGS, idle, load, seconds,
 };
 use super::{Check, Run, Sentence, Verdict};
 use crate::scenario::guarantees::history::{
@@ -192,6 +192,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         "leases/exclusion" => (&CALM, |it| tenure(it, 0).last_held = Some(seconds(45))),
         "leases/token" => (&CALM, |it| tenure(it, 9).token = 1),
         "leases/loss" => (&CALM, |it| tenure(it, 9).is_lost = true),
+        "leases/loss-without-udp" => (&LEASE_ON_STREAMS, |it| tenure(it, 1).is_lost = true),
         "leases/starvation" => (&CALM, |it| it.turns[0].tenure = None),
         "leases/starvation-under-load" => (&BUSY_KEYS, |it| it.turns[0].tenure = None),
         "leases/vacancy" => (&FAULTY, |it| it.turns.last_mut().unwrap().tenure = None),

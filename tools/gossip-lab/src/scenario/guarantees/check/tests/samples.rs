@@ -127,6 +127,8 @@ pub(super) static BUSY_STREAMS: Sample = LazyLock::new(|| {
     let loads = vec![load(LoadKind::Publish, 39, 1_000, 45.0)];
     sample(Plan { transport: Transport::StreamsAlone, loads, ..idle(3) })
 });
+pub(super) static LEASE_ON_STREAMS: Sample =
+    LazyLock::new(|| sample(Plan { transport: Transport::StreamsAlone, ..working(39) }));
 pub(super) static BUSY_CALLS: Sample = LazyLock::new(|| {
     let slow = LoadKind::Call {
         to: Target::Server,
