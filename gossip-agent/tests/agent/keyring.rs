@@ -240,13 +240,15 @@ fn wrong_key_file_that_a_reload_refuses_loses_no_saved_key() {
 }
 
 #[test]
-fn start_without_the_key_file_loses_no_saved_key() {
-    let agent = start("first", "a", &FILES);
-    add(&agent, 'b', &[]);
-    seal(&agent, &["promote", &id('b')]);
-    let agent = restart(agent, "a", &FILES[2..]);
-    assert_eq!(keyring(&agent), "b");
-    assert_eq!(keyring(&restart(agent, "a", &FILES)), "ba");
+fn start_without_the_key_file_neither_loses_nor_promotes_a_key() {
+    for (primary, expected) in [('a', "abc"), ('b', "bac"), ('c', "cab")] {
+        let agent = start("first", "ab", &FILES);
+        add(&agent, 'c', &[]);
+        seal(&agent, &["promote", &id(primary)]);
+        let agent = restart(agent, "ab", &FILES[2..]);
+        assert_eq!(keyring(&agent), "c");
+        assert_eq!(keyring(&restart(agent, "ab", &FILES)), expected);
+    }
 }
 
 #[test]

@@ -90,8 +90,18 @@ impl Changes {
         self.removed.retain(|id| !contains(installed, *id));
         self.retired.retain(|id| !contains(installed, *id) && !self.removed.contains(id));
         self.retired.truncate(MAX_RETIRED);
-        self.primary = installed.first().map(SealKey::id);
-        self.mode = self.primary.is_some().then_some(mode);
+        if !self.is_primary_in_absent_file(installed) {
+            self.primary = installed.first().map(SealKey::id);
+        }
+        self.mode = (!installed.is_empty()).then_some(mode);
+    }
+
+    /// Returns whether the primary key is missing only because the agent runs without its key file. The key that
+    /// stands in for it was never promoted, so peers may lack it.
+    fn is_primary_in_absent_file(&self, installed: &[SealKey]) -> bool {
+        let is_dropped = |id| self.removed.contains(&id) || self.retired.contains(&id);
+        self.listed.is_empty()
+            && self.primary.is_some_and(|id| !contains(installed, id) && !is_dropped(id))
     }
 }
 

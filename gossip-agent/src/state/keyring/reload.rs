@@ -30,7 +30,7 @@ impl Keyring {
         for key in keys.iter().filter(|key| !before.contains(key)) {
             outcomes.push(Step::Add.describe(agent, key.id(), seal.add(key.clone())));
         }
-        if self.changes.primary != Some(primary) {
+        if before.first() != keys.first() {
             outcomes.push(Step::Promote.describe(agent, primary, seal.promote(primary)));
         }
         let is_promoted = installed().first() == keys.first();
@@ -39,7 +39,7 @@ impl Keyring {
             // The key file may be the wrong one, and nothing else has the secret of a saved key.
             outcomes.push(if !is_promoted && self.changes.added.contains(key) {
                 Err(format!(
-                    "encryption key {id} not retired yet: {primary} is not yet the primary key"
+                    "encryption key {id} not retired yet: {primary} is not the primary key (`gossip seal remove {id}`)"
                 ))
             } else {
                 Step::Remove.describe(agent, id, seal.remove(id))
