@@ -247,3 +247,15 @@ fn old_members_verify_what_a_newcomer_publishes_while_it_joins() {
     assert_eq!(cluster.events, Events { messages: 4 * 1_000, gaps: 0, suspicions: 0 });
     assert!(cluster.nodes.iter().all(|node| node.refused_signatures() == 0));
 }
+
+#[test]
+fn old_member_that_joins_late_gets_the_messages_from_then_on() {
+    let mut cluster = Cluster::of(&[CURRENT; 3]);
+    cluster.nodes[1].publish_hello(cluster.now);
+    cluster.run_for(5_000);
+    cluster.add(OLD);
+    cluster.run_for(5_000);
+    cluster.nodes[1].publish_hello(cluster.now);
+    cluster.run_for(10_000);
+    assert_eq!(cluster.events, Events { messages: 3 + 4, gaps: 0, suspicions: 0 });
+}

@@ -162,7 +162,7 @@ impl Record {
             id,
             point: Point { epoch: 1, nonce: 1, number: 0 },
             phase: UP,
-            versions: [0, 4],
+            versions: [0, 5],
             address,
             meta: Vec::new(),
             accusation: None,

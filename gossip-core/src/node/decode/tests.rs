@@ -772,7 +772,7 @@ fn every_message<'a>(
         hops: target_tag as u8,
         order: if flag { Order::Fifo } else { Order::None },
         topic: Topic { short: nonce, check: digest },
-        is_check_signed: false,
+        is_check_signed: flag && digest != 0,
         fragment: None,
         is_batched: false,
         part: if flag {

@@ -226,6 +226,7 @@ fn head_proves_a_lost_message_with_a_signed_check() {
     cluster.nodes[WITNESS].subscribe(own);
     cluster.down.push(WITNESS);
     publish(&mut cluster, own, 1, Order::Fifo);
+    assert!(MessageCopy::read(&next_copy(&cluster)).unwrap().is_check_signed);
     cluster.run_for(120_000);
     cluster.down.clear();
     cluster.run_for(120_000);

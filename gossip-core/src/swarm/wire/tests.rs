@@ -202,8 +202,9 @@ fn proof_of_a_copy_with_a_topic_check_is_valid() {
     let proofs = member.proofs.unwrap();
     let origin = Author::new(id, 0, GENERATION, Some(&proofs));
     let topic = crate::Topic { check: 7, ..copy(&origin).topic };
-    let copy = MessageCopy { topic, ..copy(&origin) };
+    let copy = MessageCopy { topic, is_check_signed: true, ..copy(&origin) };
     let signature = Some(author::sign(&proofs, &copy));
+    assert_eq!(signature, Some(author::sign(&proofs, &copy.without_check())));
     let kept = KeptMessage { signature, ..KeptMessage::of(&copy, Instant::ORIGIN, None) };
     let last = AgedSequence { sequence: copy.sequence, continuation_count: 0, age: 0 };
     let author = origin.to_ref();

@@ -148,7 +148,7 @@ impl World {
         record.point.epoch += u64::from(choices.below(8) == 0);
         record.point.number += 1;
         record.phase = choices.pick(&[0, 0, 0, 1, 2]);
-        record.versions = [0, choices.pick(&[0, 4, 4, u8::MAX])];
+        record.versions = [0, choices.pick(&[4, 5, 5, u8::MAX])];
         record.meta = meta(choices.pick(&ZONES));
         if choices.below(4) == 0 {
             let len = choices.below(16);

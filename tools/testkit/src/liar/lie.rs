@@ -83,7 +83,7 @@ impl Truth<'_> {
         record.age = choices.pick(&[0, 0, retention / 2, retention, u32::MAX]);
         record.point = point(truth, choices);
         record.phase = choices.pick(&[UP, UP, 1, LEFT]);
-        record.versions = choices.pick(&[[0, 4], [0, 4], [0, 0], [1, 9], [9, 1]]);
+        record.versions = choices.pick(&[[0, 5], [0, 4], [0, 0], [1, 9], [9, 1]]);
         if choices.below(2) != 0 {
             record.address = self.address(choices);
         }
