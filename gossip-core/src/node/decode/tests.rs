@@ -35,7 +35,6 @@ use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, Sy
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::KeyShare;
-use crate::signed::{Proofs, Statement};
 use crate::topics::query::message::{Answer, Call, QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::keys::{
@@ -48,10 +47,10 @@ use crate::wire::kind::{
     SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
 };
 use crate::wire::vector::{check_written, hex, parse};
-use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, frames, open};
+use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
 use crate::{
-    Config, Epoch, Identity, Incarnation, Instant, Local, MAX_META, Node, NodeId, Order, SealKey,
-    Suite, Topic,
+    Config, Epoch, Incarnation, Instant, Local, MAX_META, Node, NodeId, Order, SealKey, Suite,
+    Topic,
 };
 
 /// A kind that no module owns.
@@ -400,8 +399,12 @@ fn vector_copy_with_check() {
     check_copy(include_str!("../../../tests/vectors/copy_with_check.hex"), copy);
 }
 
+#[cfg(feature = "signed")]
 #[test]
 fn vector_copy_with_signed_check() {
+    use crate::signed::{Identity, Proofs, Statement};
+    use crate::wire::frames;
+
     let cluster = HashKey::of_signed_cluster("vectors");
     let identity = Identity::new([7; 32]);
     let short = cluster.short(&identity.id());
