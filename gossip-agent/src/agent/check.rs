@@ -1,28 +1,36 @@
 //! `gossip agent --check`: validates and prints the settings.
 
 use std::io::{self, ErrorKind, Write};
+use std::path::Path;
 
 use super::error::AgentError;
 use super::tls::Certificates;
 use super::{listeners, node};
 use crate::settings::Settings;
+use crate::settings::error::SettingsError;
+use crate::settings::tags_file::TagChanges;
 use crate::state::keyring::{Keyring, KeyringError};
 use crate::util::text::print_stderr;
 
 /// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
-pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
+pub(crate) async fn check(mut settings: Settings) -> Result<(), AgentError> {
     let mut certificates = settings.tls().map(Certificates::load).transpose()?;
-    let (keyring, ring) = match Keyring::open(settings, settings.data_dir.as_deref()) {
-        // Other users than the agent's may check its settings.
-        Err(KeyringError::Unreadable { file, source })
-            if source.kind() == ErrorKind::PermissionDenied =>
-        {
-            print_stderr(format_args!("warning: {} was not checked: {source}", file.display()));
-            Keyring::open(settings, None)?
+    let (keyring, ring) = match Keyring::open(&settings, settings.data_dir.as_deref()) {
+        Err(KeyringError::Unreadable { file, source }) if is_skipped(&file, &source) => {
+            Keyring::open(&settings, None)?
         }
         opened => opened?,
     };
-    node::check(settings, &ring).await?;
+    let changes = match settings.saved_tags() {
+        Err(SettingsError::Unreadable { file, source }) if is_skipped(&file, &source) => {
+            TagChanges::default()
+        }
+        changes => changes?,
+    };
+    let warnings = settings.warnings(&changes);
+    // The table shows the tags that the agent would start with.
+    settings.tags = changes.apply(&settings.tags);
+    node::check(&settings, &settings.tags, &ring).await?;
     if let Some(address) = &settings.http {
         listeners::check_http(address).await?;
     }
@@ -34,8 +42,17 @@ pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
         writeln!(output, "{name:<10} {value}")?;
     }
     let expiry = certificates.as_mut().and_then(Certificates::take_expiry_warning);
-    for warning in settings.warnings().into_iter().chain(keyring.warnings()).chain(expiry) {
+    for warning in warnings.into_iter().chain(keyring.warnings()).chain(expiry) {
         writeln!(output, "warning: {warning}")?;
     }
     Ok(())
+}
+
+/// Skips a saved file with a warning if it is private, because other users than the agent's may check its settings.
+fn is_skipped(file: &Path, error: &io::Error) -> bool {
+    let is_private = error.kind() == ErrorKind::PermissionDenied;
+    if is_private {
+        print_stderr(format_args!("warning: {} was not checked: {error}", file.display()));
+    }
+    is_private
 }

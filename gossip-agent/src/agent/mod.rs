@@ -41,13 +41,14 @@ use crate::api_types::{self, WRITE_TIMEOUT};
 use crate::diagnostics;
 use crate::settings::Settings;
 use crate::settings::options::{AgentOptions, LogFormat, Udp};
+use crate::settings::tags_file::TagChanges;
 use crate::settings::transport::Transport;
 use crate::state::keyring::Keyring;
 use crate::state::leases::Leases;
 use crate::state::reload_requests::ReloadResult;
 use crate::state::{Agent, watcher};
 use crate::supervisor::Signals;
-use crate::util::text::print_stderr;
+use crate::util::text::{print_stderr, sanitize};
 
 /// Time within which two signals count as one: some programs send it to a process and to its group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
@@ -71,7 +72,7 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     let settings = Settings::read(options)?;
     let api = runtime::Builder::new_current_thread().enable_all().build()?;
     if options.check {
-        return api.block_on(check::check(&settings)).map(|()| ExitCode::SUCCESS);
+        return api.block_on(check::check(settings)).map(|()| ExitCode::SUCCESS);
     }
     file_limit::raise();
     let format = settings.log_format;
@@ -119,9 +120,12 @@ async fn serve(
     };
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
     let (keyring, ring) = Keyring::open(&settings, settings.data_dir.as_deref())?;
-    let gossip = node::start(&settings, &ring, certificates.as_ref(), runtime).await?;
+    let changes = settings.saved_tags()?;
+    let tags = changes.apply(&settings.tags);
+    let gossip = node::start(&settings, &tags, &ring, certificates.as_ref(), runtime).await?;
     log_transport(&settings, certificates.as_ref());
-    for text in settings.warnings().into_iter().chain(keyring.warnings()) {
+    log_overridden_tags(&settings, &changes);
+    for text in settings.warnings(&changes).into_iter().chain(keyring.warnings()) {
         tracing::warn!("{text}");
     }
     let leases = Leases::new(settings.seat, settings.lease_duration);
@@ -159,7 +163,11 @@ async fn serve(
     let mut health = Health::default();
     health.start(&agent, &settings.health);
     // The node has started without the tags that have checks.
-    agent.update_tags(|tags| tags.all = settings.initial_tags().iter().collect());
+    agent.update_tags(|own| {
+        own.all = tags.iter().collect();
+        own.configured = settings.tags.clone();
+        own.changes = changes;
+    });
     agent.tags_file().clone_from(&settings.tags_file);
     let options = options.clone();
     let reloader = Reloader { agent, options, settings, level, handlers, health, certificates };
@@ -186,6 +194,13 @@ fn log_transport(settings: &Settings, certificates: Option<&Certificates>) {
         if settings.transport.as_ref().is_some_and(|transport| transport.udp == Udp::Off) {
             tracing::info!("all gossip traffic is encrypted with TLS, regardless of `seal`");
         }
+    }
+}
+
+fn log_overridden_tags(settings: &Settings, changes: &TagChanges) {
+    let Some(file) = &settings.tags_file else { return };
+    for tag in changes.overridden(&settings.tags).filter(|tag| settings.tags.contains_key(*tag)) {
+        tracing::info!("{} overrides the configured tag {}", file.display(), sanitize(tag));
     }
 }
 

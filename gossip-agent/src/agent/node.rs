@@ -1,5 +1,6 @@
 //! Node startup.
 
+use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -20,12 +21,13 @@ use crate::settings::transport::Transport;
 /// Starts the node on a runtime. An invalid seed is skipped if there are others.
 pub(super) async fn start(
     settings: &Settings,
+    tags: &BTreeMap<String, String>,
     ring: &KeyRing,
     certificates: Option<&Certificates>,
     runtime: &Handle,
 ) -> Result<Gossip, AgentError> {
     let mut seeds = settings.join.clone();
-    let tags = first_tags(settings)?;
+    let tags = first_tags(settings, tags)?;
     loop {
         let builder = gossip_tokio::bind(&settings.bind).tags(tags.iter());
         let mut builder = configure(builder, settings, ring).seeds(&seeds);
@@ -50,10 +52,9 @@ pub(super) async fn start(
 }
 
 /// Returns the tags that need no health check. The others count towards the limit as well.
-fn first_tags(settings: &Settings) -> Result<Tags, AgentError> {
+fn first_tags(settings: &Settings, tags: &BTreeMap<String, String>) -> Result<Tags, AgentError> {
     let limit = settings.config().max_meta();
-    let tags = settings.initial_tags();
-    if Tags::from_iter(&tags).to_meta().len() > limit {
+    if Tags::from_iter(tags).to_meta().len() > limit {
         return Err(attribute_to_setting(settings, ConfigError::Meta { limit }.into()));
     }
     Ok(tags.iter().filter(|(key, _)| !settings.health.probes.contains_key(*key)).collect())
@@ -70,7 +71,11 @@ pub(super) fn remove_invalid_seed(seeds: &mut Vec<String>, name: &str) -> bool {
 }
 
 /// Prepares the node as for a start, and drops it before it sends anything.
-pub(super) async fn check(settings: &Settings, ring: &KeyRing) -> Result<(), AgentError> {
+pub(super) async fn check(
+    settings: &Settings,
+    tags: &BTreeMap<String, String>,
+    ring: &KeyRing,
+) -> Result<(), AgentError> {
     let prepare: fn(Options) -> Starting = match settings.transport {
         Some(Transport { tls: Some(_), .. }) => {
             |options| Box::pin(async { Ok(options.over_tls().prepare_streams().await?.handle) })
@@ -79,7 +84,7 @@ pub(super) async fn check(settings: &Settings, ring: &KeyRing) -> Result<(), Age
         None => |options| Box::pin(async { Ok(options.prepare().await?.handle) }),
     };
     let prepare_at = |address: &str| {
-        let builder = Builder::new(address, prepare).tags(settings.initial_tags());
+        let builder = Builder::new(address, prepare).tags(tags);
         configure(builder, settings, ring).seeds(&settings.join).start()
     };
     let result = match prepare_at(&settings.bind).await {

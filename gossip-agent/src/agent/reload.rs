@@ -13,8 +13,10 @@ use super::node;
 use super::tls::Certificates;
 use crate::api_types::Reloaded;
 use crate::settings::Settings;
+use crate::settings::error::SettingsError;
 use crate::settings::health::HealthSettings;
 use crate::settings::options::AgentOptions;
+use crate::settings::tags_file::TagChanges;
 use crate::settings::transport::TlsSettings;
 use crate::state::Agent;
 use crate::state::reload_requests::{Outcome, ReloadResult};
@@ -34,15 +36,16 @@ pub(super) struct Reloader {
 impl Reloader {
     /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
     pub(super) fn reload(&mut self) -> ReloadResult {
-        let new = Settings::read(&self.options)
+        let (new, changes) = self
+            .read()
             .map_err(|error| {
                 format!("cannot reload the settings, so nothing changed: {}", Report(&error))
             })
             .inspect_err(|text| tracing::error!("{text}"))?;
-        let known = self.settings.warnings();
-        let mut reloaded = Reloaded { warnings: new.warnings(), ..Reloaded::default() };
+        let known = self.settings.warnings(&self.agent.own_tags().changes);
+        let mut reloaded = Reloaded { warnings: new.warnings(&changes), ..Reloaded::default() };
         reloaded.warnings.retain(|warning| !known.contains(warning));
-        for outcome in self.apply(new) {
+        for outcome in self.apply(new, changes) {
             match outcome {
                 Ok(change) => reloaded.applied.push(change),
                 Err(reason) => reloaded.not_applied.push(reason),
@@ -62,14 +65,35 @@ impl Reloader {
         Ok(reloaded)
     }
 
+    /// Returns the new settings, and the tag changes that apply to them.
+    fn read(&self) -> Result<(Settings, TagChanges), SettingsError> {
+        let new = Settings::read(&self.options)?;
+        // Its lock waits for a save in progress.
+        let file = self.agent.tags_file();
+        let saved = file.as_deref().map(TagChanges::read).transpose()?;
+        let own = self.agent.own_tags();
+        let mut changes = own.changes.clone();
+        match saved {
+            // As at a restart, the file takes precedence, so that a drained member stays drained.
+            Some(saved) => {
+                changes = saved;
+                changes.copy_from(&own.changes, &own.unsaved);
+            }
+            // As at a restart, the settings take precedence, but only for the tags that they change.
+            None => changes.retain(|key| own.configured.get(key) == new.tags.get(key)),
+        }
+        Ok((new, changes))
+    }
+
     /// Applies the new settings. A rejected setting keeps its old value, so the next reload retries it.
-    fn apply(&mut self, new: Settings) -> Vec<Outcome> {
+    fn apply(&mut self, new: Settings, changes: TagChanges) -> Vec<Outcome> {
         let mut outcomes = Vec::new();
         for name in self.settings.needing_restart(&new) {
             outcomes.push(Err(format!("`{name}` needs a restart")));
         }
         outcomes.extend(new.tls().and_then(|tls| self.change_certificates(tls)));
-        outcomes.extend(self.change_services(new.tags, new.health));
+        outcomes.extend(self.change_services(new.tags, changes, new.health));
+        outcomes.extend(self.agent.save_tags().err().map(Err));
         self.settings.ambiguous_tags = new.ambiguous_tags;
         if self.settings.join != new.join {
             outcomes.push(self.change_seeds(new.join));
@@ -118,6 +142,7 @@ impl Reloader {
     fn change_services(
         &mut self,
         tags: BTreeMap<String, String>,
+        changes: TagChanges,
         mut health: HealthSettings,
     ) -> Vec<Outcome> {
         if self.settings.health != health {
@@ -125,10 +150,11 @@ impl Reloader {
         }
         let mut removed = self.settings.tags.clone();
         removed.retain(|tag, _| !tags.contains_key(tag));
-        let mut outcomes = self.change_tags(tags);
+        let wanted = changes.apply(&tags);
+        let mut outcomes = self.change_tags(tags, changes);
         for (tag, probe) in &self.settings.health.probes {
-            let has_stayed =
-                removed.contains_key(tag) && self.agent.own_tags().all.get(tag).is_some();
+            let is_removed = removed.contains_key(tag) || !wanted.contains_key(tag);
+            let has_stayed = is_removed && self.agent.own_tags().all.get(tag).is_some();
             if has_stayed && !health.probes.contains_key(tag) {
                 health.probes.insert(tag.clone(), probe.clone());
                 outcomes.push(Err(format!(
@@ -142,33 +168,35 @@ impl Reloader {
         outcomes
     }
 
-    /// Changes the tags that differ between the old and the new settings. Tags set through the API are kept.
-    fn change_tags(&mut self, new: BTreeMap<String, String>) -> Vec<Outcome> {
-        let old = &self.settings.tags;
-        let mut file = self.agent.tags_file();
-        // As at a restart, the file takes precedence, so that a drained member stays drained.
-        let overrides = file.as_ref().map(|file| file.overrides(&self.agent.own_tags().all));
-        let overrides = overrides.unwrap_or_default();
-        let is_changed = |key| old.get(key) != new.get(key);
-        let is_applied = |key| is_changed(key) && !overrides.contains_key(key);
-        let gone = old.keys().filter(|key| is_applied(*key) && !new.contains_key(*key));
-        let set = new.iter().filter(|(key, _)| is_applied(*key));
+    /// Changes the tags that differ between the old and the new settings, each with their changes.
+    fn change_tags(
+        &mut self,
+        configured: BTreeMap<String, String>,
+        changes: TagChanges,
+    ) -> Vec<Outcome> {
+        let old = self.agent.own_tags().changes.apply(&self.settings.tags);
+        let new = changes.apply(&configured);
+        let gone = old.keys().filter(|key| !new.contains_key(*key));
+        let set = new.iter().filter(|(key, value)| old.get(*key) != Some(value));
         if let Err(error) = self.agent.change_tags(gone.clone(), set.clone()) {
             return vec![Err(format!("tags: {error}"))];
         }
         let mut outcomes = Vec::from_iter(gone.map(|key| Ok(format!("tag {key} removed"))));
         outcomes.extend(set.map(|(key, value)| Ok(format!("tag {key} set to {value}"))));
-        for (key, value) in &overrides {
-            if is_changed(key) && value.as_ref() != new.get(key) {
+        for key in changes.overridden(&configured) {
+            if let Some(file) = &self.settings.tags_file
+                && self.settings.tags.get(key) != configured.get(key)
+            {
+                let file = file.display();
                 outcomes.push(Err(format!(
-                    "tag {key} is overridden by `tags-file`: change it with `gossip tags`"
+                    "tag {key} is overridden by {file}: change it with `gossip tags`"
                 )));
             }
         }
-        if let Some(file) = &mut *file {
-            file.configured = new.clone();
-        }
-        self.settings.tags = new;
+        let mut own = self.agent.own_tags();
+        own.configured = configured.clone();
+        own.changes = changes;
+        self.settings.tags = configured;
         outcomes
     }
 

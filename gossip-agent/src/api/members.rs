@@ -175,9 +175,9 @@ pub(super) async fn tags(State(agent): AgentState) -> Json<Tags> {
 
 /// Change this node's tags
 ///
-/// Applies all changes atomically, and returns the resulting tags. Changes last until the agent restarts, unless
-/// it has a `tags-file`. Returns 413 if the tags would exceed their size limit, which is 512 bytes by default, and 507 if
-/// they have changed but cannot be saved.
+/// Applies all changes atomically, and returns the resulting tags. Changes other than to `name` survive a restart, unless
+/// the agent has neither a data directory nor a `tags-file`. Returns 413 if the tags would exceed their size limit, which
+/// is 512 bytes by default, and 507 if they have changed but cannot be saved.
 #[utoipa::path(
     patch,
     path = "/v1/tags",
@@ -194,7 +194,12 @@ pub(super) async fn change_tags(
              instead";
         return Err(ApiError::bad_request(text));
     }
+    // `gossip tags` lists the tags this way, which must not touch the tags file.
+    if remove.is_empty() && set.is_empty() {
+        return Ok(tags(State(agent)).await);
+    }
     agent.change_tags(&remove, &set)?;
+    agent.own_tags().record(&remove, &set);
     // The API has only one thread, which must keep renewing leases.
     let saver = Arc::clone(&agent);
     if let Ok(Err(reason)) = tokio::task::spawn_blocking(move || saver.save_tags()).await {

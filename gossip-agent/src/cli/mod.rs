@@ -116,13 +116,13 @@ pub(crate) enum Command {
     Wait(Wait),
     /// Reload the agent's configuration
     ///
-    /// The agent rereads its config file, key file and TLS files. It applies changes to seeds, tags, health checks,
-    /// handlers, encryption keys, the encryption mode, certificates and the log level. All other settings need a
-    /// restart. An encryption key that the key file no longer lists is retired, unless that would cut off a live
+    /// The agent rereads its config file, key file, tags file and TLS files. It applies changes to seeds, tags, health
+    /// checks, handlers, encryption keys, the encryption mode, certificates and the log level. All other settings need
+    /// a restart. An encryption key that the key file no longer lists is retired, unless that would cut off a live
     /// member.
     ///
-    /// Flags and environment variables still override the file. A tag set with `gossip tags` keeps its value until the
-    /// file changes that tag.
+    /// Flags and environment variables still override the config file, and so do changes from `gossip tags`. If the
+    /// agent has no tags file, such a change ends when the config file changes that tag.
     ///
     /// The exit status is 1 if a change was not applied, and the next reload retries it. An invalid file changes
     /// nothing. SIGHUP also triggers a reload, but reports the result only to the log and to systemd.
@@ -143,8 +143,8 @@ pub(crate) enum Command {
     /// Show or change this agent's tags
     ///
     /// Prints all tags after applying any changes, including tags that a failing health check has withdrawn. An agent's
-    /// tags are limited to 512 bytes in total, withdrawn tags included. Changes last until the agent restarts, unless
-    /// it has a --tags-file.
+    /// tags are limited to 512 bytes in total, withdrawn tags included. Changes other than to `name` are saved in the
+    /// agent's data directory or --tags-file. To undo one, set the tag to its configured value.
     #[command(after_long_help = after_help::TAGS)]
     Tags(Tags),
     /// Read and write the replicated key-value store

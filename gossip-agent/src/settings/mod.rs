@@ -31,7 +31,7 @@ use self::file::read_text;
 use self::handler::Handler;
 use self::health::HealthSettings;
 use self::options::{AgentOptions, LogFormat, Profile};
-use self::tags_file::TagsFile;
+use self::tags_file::TagChanges;
 use self::token::Token;
 use self::transport::{TlsSettings, Transport};
 use crate::util::env::expand_tilde;
@@ -42,6 +42,9 @@ const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration:
 
 /// The range of `isolation-timeout`.
 const ISOLATION_TIMEOUT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_hours(30 * 24);
+
+/// The name of the tags file in the data directory.
+const TAGS_FILE: &str = "tags.json";
 
 /// All settings of an agent, with their defaults.
 #[derive(Debug, PartialEq)]
@@ -57,7 +60,8 @@ pub(crate) struct Settings {
     pub(crate) cluster: String,
     /// The tags, with the node's name as `name`.
     pub(crate) tags: BTreeMap<String, String>,
-    pub(crate) tags_file: Option<TagsFile>,
+    /// The given file, or else the one in the data directory.
+    pub(crate) tags_file: Option<PathBuf>,
     /// The keys of tags in the file that are named like a setting.
     pub(crate) ambiguous_tags: Vec<String>,
     pub(crate) health: HealthSettings,
@@ -105,8 +109,6 @@ impl Settings {
         let ambiguous_tags = file::ambiguous_tags(&file);
         let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
         let tags = read_tags(&options.tags, file_tags.collect(), options.name, file.name)?;
-        let tags_file = options.tags_file.or(file.tags_file).filter(|path| path != Path::new(""));
-        let tags_file = tags_file.map(|path| TagsFile::read(expand_tilde(path), tags.clone()));
         let join = addresses(options.join);
         let mode = options.seal.or(file.seal);
         let key_file = named_file("key-file", options.key_file.or(file.key_file))?;
@@ -127,7 +129,8 @@ impl Settings {
         }
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
-        let data_dir = options.data_dir.or(file.data_dir).filter(|path| path != Path::new(""));
+        let data_dir = optional_path(options.data_dir.or(file.data_dir));
+        let tags_file = optional_path(options.tags_file.or(file.tags_file));
         let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
         let advertise = address([options.advertise, file.advertise]);
         let interface = address([options.interface, file.interface]);
@@ -146,7 +149,7 @@ impl Settings {
             discover: options.discover.or(file.discover).unwrap_or(false),
             cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
-            tags_file: tags_file.transpose()?,
+            tags_file: tags_file.or_else(|| Some(data_dir.as_ref()?.join(TAGS_FILE))),
             ambiguous_tags,
             health,
             profile,
@@ -169,7 +172,7 @@ impl Settings {
             seal,
             insecure,
             transport,
-            data_dir: data_dir.map(expand_tilde),
+            data_dir,
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options
@@ -186,9 +189,9 @@ impl Settings {
         })
     }
 
-    /// Returns the tags with which an agent starts.
-    pub(crate) fn initial_tags(&self) -> BTreeMap<String, String> {
-        self.tags_file.as_ref().map_or_else(|| self.tags.clone(), TagsFile::tags)
+    /// Reads the tags file. Without one, there are no changes.
+    pub(crate) fn saved_tags(&self) -> Result<TagChanges, SettingsError> {
+        self.tags_file.as_deref().map_or(Ok(TagChanges::default()), TagChanges::read)
     }
 
     /// Returns the configured token of the HTTP API.
@@ -294,6 +297,11 @@ fn split_tags(list: &str) -> Vec<String> {
         tag.truncate(tag.trim_end_matches(|c: char| c == ',' || c.is_whitespace()).len());
     }
     tags
+}
+
+/// Returns a path unless it is empty.
+fn optional_path(path: Option<PathBuf>) -> Option<PathBuf> {
+    path.filter(|path| path != Path::new("")).map(expand_tilde)
 }
 
 /// Returns the path of a file of secrets. An empty one is a mistake, which must not count as no file.
@@ -435,7 +443,7 @@ mod tests {
     #[test]
     fn voter_warns_of_a_lease_too_short_for_max_pause() {
         let warning = |arguments: &[&str]| {
-            let warnings = read(arguments, "").unwrap().warnings();
+            let warnings = read(arguments, "").unwrap().warnings(&TagChanges::default());
             warnings.into_iter().find(|text| text.contains("`max-pause`"))
         };
         let text = warning(&["--seat=0/3", "--max-pause=10s"]).unwrap();
@@ -487,7 +495,10 @@ mod tests {
         for (token, is_usable) in [("schlüssel", false), ("a\nb", false), ("a\tb c~", true)] {
             let settings = read(&["--token", token], "").unwrap();
             assert_eq!(settings.token(), Some(token));
-            let warns = settings.warnings().iter().any(|text| text.contains("printable ASCII"));
+            let warns = settings
+                .warnings(&TagChanges::default())
+                .iter()
+                .any(|text| text.contains("printable ASCII"));
             assert_eq!(warns, !is_usable, "{token}");
         }
     }

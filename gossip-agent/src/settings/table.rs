@@ -2,12 +2,12 @@
 
 use std::fmt::{self, Display};
 use std::iter::zip;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use humantime::format_duration;
 
-use super::Settings;
+use super::{Settings, TAGS_FILE};
 use crate::util::text::sanitize;
 
 /// What a running agent needs to apply a changed setting.
@@ -26,6 +26,8 @@ pub(crate) enum Value<'a> {
     Unset,
     Text(String),
     Path(&'a Path),
+    /// A path that follows from other settings, whose rows report a change. Printed, but compared as unset.
+    Derived(&'a Path),
     /// Compared, but never printed.
     Secret(&'a str),
 }
@@ -37,17 +39,17 @@ impl Settings {
         use Value::*;
 
         let Self { health, limits, .. } = self;
-        let tags =
-            self.initial_tags().into_iter().map(|(key, value)| sanitize(&format!("{key}={value}")));
+        let tags = self.tags.iter().map(|(key, value)| sanitize(&format!("{key}={value}")));
         let checks = health.probes.iter().map(|(tag, probe)| format!("{tag} ({})", probe.kind()));
         let streams = self.transport.as_ref();
         let tls = self.tls();
         let token_file = self.token.as_ref().and_then(|token| token.file.as_deref());
+        let usual_tags_file = self.data_dir.as_ref().map(|directory| directory.join(TAGS_FILE));
         vec![
             ("cluster", Restart, text(&self.cluster)),
             ("name", Reload, Text(sanitize(&self.tags["name"]))),
             ("tags", Reload, list(tags)),
-            ("tags-file", Restart, self.tags_file.as_ref().map_or(Unset, |file| Path(&file.path))),
+            ("tags-file", Restart, path(&self.tags_file, self.tags_file == usual_tags_file)),
             ("health", Reload, list(checks)),
             ("health-interval", Reload, text(format_duration(health.interval))),
             ("health-timeout", Reload, text(format_duration(health.timeout))),
@@ -99,6 +101,10 @@ impl Settings {
     /// Names the settings that a reload cannot change to their values in `new`.
     pub(crate) fn needing_restart(&self, new: &Self) -> impl Iterator<Item = &'static str> {
         zip(self.table(), new.table()).filter_map(|((name, needs, old), (.., new))| {
+            let [old, new] = [old, new].map(|value| match value {
+                Value::Derived(_) => Value::Unset,
+                value => value,
+            });
             let needs_restart = match needs {
                 Needs::Reload => false,
                 Needs::Restart => true,
@@ -115,7 +121,7 @@ impl Display for Value<'_> {
         match self {
             Self::Text(text) if !text.is_empty() => text.fmt(f),
             Self::Text(_) | Self::Unset => f.write_str("-"),
-            Self::Path(path) => path.display().fmt(f),
+            Self::Path(path) | Self::Derived(path) => path.display().fmt(f),
             Self::Secret(_) => f.write_str("set"),
         }
     }
@@ -127,6 +133,10 @@ fn text(value: impl Display) -> Value<'static> {
 
 fn optional(value: Option<impl Display>) -> Value<'static> {
     value.map_or(Value::Unset, text)
+}
+
+fn path(path: &Option<PathBuf>, is_derived: bool) -> Value<'_> {
+    path.as_deref().map_or(Value::Unset, if is_derived { Value::Derived } else { Value::Path })
 }
 
 fn list(items: impl Iterator<Item = String>) -> Value<'static> {

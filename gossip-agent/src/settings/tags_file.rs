@@ -1,108 +1,103 @@
-//! The `tags-file`, which keeps changes to the configured tags across restarts.
+//! The tags file, which keeps changes to the configured tags across restarts.
 //!
-//! It is a JSON object like Serf's, in which `null` also removes a tag. It holds only the differences from the
-//! settings, so that an edit of any other tag there still takes effect.
+//! It is a JSON object like Serf's, in which `null` also removes a tag. It holds only what an operator has changed, so
+//! that an edit of any other tag in the settings still takes effect.
 
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
-use std::io::{self, Write};
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use gossip_tokio::Tags;
+use gossip_tokio::Report;
 
 use super::error::SettingsError;
 use super::file::read_text;
 use crate::util::file::replace_file;
 
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct TagsFile {
-    pub(crate) path: PathBuf,
-    /// The tags from the settings.
-    pub(crate) configured: BTreeMap<String, String>,
-    /// The content of the file.
-    pub(crate) changes: BTreeMap<String, Option<String>>,
-}
+/// Overrides of the configured tags, where `None` removes a tag.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct TagChanges(BTreeMap<String, Option<String>>);
 
-impl TagsFile {
+impl TagChanges {
     /// Reads the file, which need not exist yet.
-    pub(super) fn read(
-        path: PathBuf,
-        configured: BTreeMap<String, String>,
-    ) -> Result<Self, SettingsError> {
-        let mut file = Self { path, configured, changes: BTreeMap::new() };
+    pub(crate) fn read(path: &Path) -> Result<Self, SettingsError> {
         // An inaccessible file must not count as missing, which would bring back a drained member.
-        if let Ok(false) = file.path.try_exists() {
-            return Ok(file);
+        if let Ok(false) = path.try_exists() {
+            return Ok(Self::default());
         }
-        let text = read_text(&file.path)?;
-        if !text.trim().is_empty() {
-            file.changes = serde_json::from_str(&text)
-                .map_err(|source| SettingsError::TagsFile { file: file.path.clone(), source })?;
+        let text = read_text(path)?;
+        if text.trim().is_empty() {
+            return Ok(Self::default());
         }
-        // For Serf, this is an ordinary tag, which must not rename the member.
-        file.changes.remove("name");
-        Ok(file)
+        let changes = serde_json::from_str(&text);
+        changes.map(Self).map_err(|source| SettingsError::TagsFile { file: path.into(), source })
     }
 
-    /// Returns the configured tags with the saved changes.
-    pub(super) fn tags(&self) -> BTreeMap<String, String> {
-        let mut tags = self.configured.clone();
-        for (key, value) in self.changes.clone() {
+    /// Writes the entries of these tags to the file. Its other entries stay, because someone may have edited them.
+    pub(crate) fn save(&self, path: &Path, tags: &BTreeSet<String>) -> Result<(), String> {
+        let old = Self::read(path).map_err(|error| Report(&error).to_string())?;
+        let mut new = old.clone();
+        new.copy_from(self, tags);
+        if new == old {
+            return Ok(());
+        }
+        let json = format!("{:#}", serde_json::json!(new.0));
+        replace_file(path, &json).map_err(|error| error.to_string())
+    }
+
+    /// Returns the configured tags with these changes.
+    pub(crate) fn apply(&self, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+        let mut tags = configured.clone();
+        for (key, value) in self.entries() {
             match value {
-                Some(value) => tags.insert(key, value),
-                None => tags.remove(&key),
+                Some(value) => tags.insert(key.clone(), value.clone()),
+                None => tags.remove(key),
             };
         }
         tags
     }
 
-    /// Returns how these tags differ from the configured ones.
-    fn changes_in(&self, tags: &Tags) -> BTreeMap<String, Option<String>> {
-        let mut changes = BTreeMap::new();
-        for key in tags.iter().map(|(key, _)| key).chain(self.configured.keys().map(|key| &**key)) {
-            let value = tags.get(key).map(String::from);
-            if key != "name" && value.as_ref() != self.configured.get(key) {
-                changes.insert(key.into(), value);
-            }
-        }
-        changes
+    /// Iterates over the tags to which these changes give another value than the configured one.
+    pub(crate) fn overridden(
+        &self,
+        configured: &BTreeMap<String, String>,
+    ) -> impl Iterator<Item = &String> {
+        let differs = |(key, value): &(_, &Option<_>)| value.as_ref() != configured.get(*key);
+        self.entries().filter(differs).map(|(key, _)| key)
     }
 
-    /// Returns the saved changes, and those in `tags` that could not be saved yet.
-    pub(crate) fn overrides(&self, tags: &Tags) -> BTreeMap<String, Option<String>> {
-        let mut overrides = self.changes.clone();
-        overrides.extend(self.changes_in(tags));
-        overrides
+    /// Records a request to set or remove a tag. Asking for the configured value ends the override.
+    pub(crate) fn record(
+        &mut self,
+        key: &str,
+        value: Option<&String>,
+        configured: Option<&String>,
+    ) {
+        // A repeated drain must hold, also while the settings lack the tag.
+        let is_repeated_drain = value.is_none() && self.0.get(key) == Some(&None);
+        if value != configured || is_repeated_drain {
+            self.0.insert(key.into(), value.cloned());
+        } else {
+            self.0.remove(key);
+        }
     }
 
-    /// Saves how these tags differ from the configured ones, unless the file already says so.
-    pub(crate) fn save(&mut self, tags: &Tags) -> Result<(), String> {
-        let changes = self.changes_in(tags);
-        if changes != self.changes {
-            self.write(&format!("{:#}", serde_json::json!(changes))).map_err(|error| {
-                let file = self.path.display();
-                format!("the tags have changed, but cannot be saved to {file}: {error}; run `gossip tags` to try again")
-            })?;
-            self.changes = changes;
+    /// Takes the entries of these tags, or their absence, from `other`.
+    pub(crate) fn copy_from(&mut self, other: &Self, tags: &BTreeSet<String>) {
+        for key in tags {
+            match other.0.get(key) {
+                Some(value) => self.0.insert(key.clone(), value.clone()),
+                None => self.0.remove(key),
+            };
         }
-        Ok(())
     }
 
-    fn write(&self, json: &str) -> io::Result<()> {
-        match replace_file(&self.path, json) {
-            // A file that is mounted into a container cannot be replaced, nor one in a read-only directory.
-            Err(error)
-                if matches!(error.kind(), ResourceBusy | PermissionDenied | ReadOnlyFilesystem) =>
-            {
-                // It is truncated last, because a crash must not leave an empty file, which would undo a drain.
-                let mut file = File::options().write(true).open(&self.path).or(Err(error))?;
-                writeln!(file, "{json}")?;
-                file.set_len(json.len() as u64 + 1)?;
-                file.sync_all()
-            }
-            result => result,
-        }
+    /// Ends the overrides of the tags that `keep` rejects.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&String) -> bool) {
+        self.0.retain(|key, _| keep(key));
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (&String, &Option<String>)> {
+        // For Serf, this is an ordinary tag, which must not rename the member.
+        self.0.iter().filter(|(key, _)| *key != "name")
     }
 }
 
@@ -131,11 +126,11 @@ mod tests {
             std::fs::write(&path, &bytes)?;
             let configured = BTreeMap::from([("name".into(), "anna".into()), ("role".into(), "web".into())]);
             let changes = serde_json::from_slice::<BTreeMap<String, Option<String>>>(&bytes);
-            let Ok(file) = TagsFile::read(path, configured.clone()) else {
+            let Ok(file) = TagChanges::read(&path) else {
                 prop_assert!(changes.is_err(), "a valid file was refused");
                 return Ok(());
             };
-            let tags = file.tags();
+            let tags = file.apply(&configured);
             prop_assert_eq!(&tags["name"], "anna");
             for (key, value) in changes.iter().flatten().filter(|(key, _)| *key != "name") {
                 prop_assert_eq!(tags.get(key), value.as_ref());
@@ -143,8 +138,8 @@ mod tests {
 
             // The first file already has these tags, so it cannot show that they are written.
             let path = dir.path().join("saved.json");
-            TagsFile::read(path.clone(), configured.clone())?.save(&Tags::from_iter(&tags)).unwrap();
-            prop_assert_eq!(TagsFile::read(path, configured)?.tags(), tags);
+            file.save(&path, &file.0.keys().cloned().collect()).unwrap();
+            prop_assert_eq!(TagChanges::read(&path)?.apply(&configured), tags);
         }
     }
 }

@@ -9,6 +9,7 @@ use humantime::format_duration;
 
 use super::Settings;
 use super::handler::{Handler, duplicate_queries};
+use super::tags_file::TagChanges;
 
 /// The permission bit that makes a file world-readable.
 const READABLE: u32 = 0o004;
@@ -23,7 +24,7 @@ const MAX_LEASE: Duration = Duration::from_hours(1);
 
 impl Settings {
     /// Returns a line for each setting with consequences that an operator may not expect.
-    pub(crate) fn warnings(&self) -> Vec<String> {
+    pub(crate) fn warnings(&self, changes: &TagChanges) -> Vec<String> {
         let is_empty = self.config.as_deref().is_some_and(|file| {
             file.metadata().is_ok_and(|data| data.is_file() && data.len() == 0)
         });
@@ -90,7 +91,7 @@ impl Settings {
             ));
         }
         // A tag may be only in the tags file, or be removed there for a while.
-        let initial_tags = self.initial_tags();
+        let initial_tags = changes.apply(&self.tags);
         let is_set = |tag: &String| self.tags.contains_key(tag) || initial_tags.contains_key(tag);
         for tag in self.health.probes.keys().filter(|tag| !is_set(tag)) {
             warnings.push(format!(

@@ -29,7 +29,6 @@ use self::problems::observed::Observed;
 use self::reload_requests::ReloadRequests;
 use self::tags::OwnTags;
 use crate::api_types;
-use crate::settings::tags_file::TagsFile;
 use crate::util::lock;
 
 /// The target appears in the log, where operators may match on it.
@@ -58,7 +57,8 @@ pub(crate) struct Agent {
     /// Held while the agent measures the propagation time of an update.
     pub(crate) measuring: tokio::sync::Mutex<()>,
     tags: Mutex<OwnTags>,
-    tags_file: Mutex<Option<TagsFile>>,
+    /// The path of the tags file, locked while the file is in use.
+    tags_file: Mutex<Option<PathBuf>>,
     keyring: Mutex<Keyring>,
     cache: Mutex<MemberCache>,
     observed: Mutex<Observed>,
@@ -168,17 +168,27 @@ impl Agent {
         Ok(())
     }
 
-    /// Saves the tags, including the withheld ones, if the agent has a `tags-file`. It blocks until the disk has them.
+    /// Saves the unsaved tag changes, if the agent has a tags file. It blocks until the disk has them.
     pub(crate) fn save_tags(&self) -> Result<(), String> {
-        let Some(file) = &mut *self.tags_file() else { return Ok(()) };
+        let file = self.tags_file();
         // They are read under the file's lock, so that the last save has the last change.
-        let tags = self.own_tags().all.clone();
-        let result = file.save(&tags);
+        let mut own = self.own_tags();
+        let changes = own.changes.clone();
+        let unsaved = std::mem::take(&mut own.unsaved);
+        drop(own);
+        let Some(path) = file.as_ref().filter(|_| !unsaved.is_empty()) else { return Ok(()) };
+        let result = changes.save(path, &unsaved).map_err(|error| {
+            let file = path.display();
+            format!("the tags have changed, but cannot be saved to {file}: {error}; run `gossip reload` to try again")
+        });
+        if result.is_err() {
+            self.own_tags().unsaved.extend(unsaved);
+        }
         self.observed().unsaved_tags = result.clone().err();
         result
     }
 
-    pub(crate) fn tags_file(&self) -> MutexGuard<'_, Option<TagsFile>> {
+    pub(crate) fn tags_file(&self) -> MutexGuard<'_, Option<PathBuf>> {
         lock(&self.tags_file)
     }
 

@@ -1,21 +1,43 @@
 //! The agent's own tags. A tag is advertised unless its health check withholds it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossip_tokio::Tags;
 
 use super::health::CheckState;
 use crate::api_types::HealthCheck;
+use crate::settings::tags_file::TagChanges;
 
 /// The tags from the settings and the API, and the states of their checks.
 pub(crate) struct OwnTags {
     pub(crate) all: Tags,
+    /// The tags from the settings.
+    pub(crate) configured: BTreeMap<String, String>,
+    /// The changes that are in effect: those of the tags file when it was last applied, and later requests.
+    pub(crate) changes: TagChanges,
+    /// The tags whose last request is not in the tags file yet.
+    pub(crate) unsaved: BTreeSet<String>,
     checks: BTreeMap<String, CheckState>,
 }
 
 impl OwnTags {
     pub(crate) fn new(all: Tags) -> Self {
-        Self { all, checks: BTreeMap::new() }
+        Self {
+            all,
+            configured: BTreeMap::new(),
+            changes: TagChanges::default(),
+            unsaved: BTreeSet::new(),
+            checks: BTreeMap::new(),
+        }
+    }
+
+    /// Records a request that has been applied, so that it can be saved.
+    pub(crate) fn record(&mut self, removed: &[String], set: &BTreeMap<String, String>) {
+        // At a start, the name always comes from the settings.
+        for key in removed.iter().chain(set.keys()).filter(|key| *key != "name") {
+            self.changes.record(key, set.get(key), self.configured.get(key));
+            self.unsaved.insert(key.clone());
+        }
     }
 
     /// Iterates over the tags that the members should see.

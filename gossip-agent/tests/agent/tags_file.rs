@@ -52,7 +52,7 @@ fn reload_keeps_saved_changes_and_saves_no_configured_tag() {
     let agent = start(Some(include_str!("../stored/tags.json")), &[]);
     write_settings(agent.dir.path(), &format!("{}rack = '7'", SETTINGS.replace("80", "81")));
     let (status, text) = agent.run(&["reload"]);
-    assert!(status == 1 && text.contains("tag api is overridden by `tags-file`"), "{text}");
+    assert!(status == 1 && text.contains("tag api is overridden by tags.json"), "{text}");
     assert!(text.contains("applied: tag rack set to 7\n") && !text.contains("zone"), "{text}");
     assert_eq!(advertised(&agent), json!({"name": "first", "rack": "7", "zone": "b"}));
     assert_eq!(agent.run(&["tags", "api=81"]).0, 0);
@@ -164,6 +164,8 @@ fn unsaved_change_applies_and_is_a_problem_until_it_is_saved() {
 
     fs::create_dir(agent.dir.path().join("missing")).unwrap();
     assert_eq!(agent.run(&["tags"]).0, 0);
+    assert_eq!(agent.file("missing/tags.json"), "", "reading never writes");
+    assert_eq!(agent.run(&["reload"]).0, 0);
     assert!(agent.file("missing/tags.json").contains("null"));
     agent.until_healthy();
 }
@@ -183,4 +185,68 @@ fn invalid_file_prevents_the_start_and_is_kept() {
         assert!(status == 2 && printed.contains(error), "{printed}");
         assert_eq!(fs::read_to_string(&file).unwrap(), text);
     }
+}
+
+#[test]
+fn changes_live_in_the_data_directory_unless_a_file_is_named() {
+    let named = start(None, &["--data-dir=data"]);
+    assert_eq!(named.run(&["tags", "zone=b"]).0, 0);
+    assert_eq!(named.file("data/tags.json"), "");
+
+    write_settings(named.dir.path(), "data-dir = 'data'\n[tags]\napi = '80'\nzone = 'a'\n");
+    let agent = crash_and_restart(named, "second", &[]);
+    assert_eq!(agent.run(&["tags", "zone=b", "--remove", "api"]).0, 0);
+    assert_eq!(agent.file("data/tags.json"), include_str!("../stored/tags.json"));
+    let agent = crash_and_restart(agent, "third", &[]);
+    assert_eq!(advertised(&agent), json!({"name": "third", "zone": "b"}));
+    agent.until_logged("data/tags.json overrides the configured tag api");
+}
+
+#[test]
+fn drain_outlasts_settings_that_lack_the_tag() {
+    let agent = start(Some(r#"{"db":null}"#), &[]);
+    assert_eq!(agent.run(&["tags"]).0, 0);
+    assert_eq!(agent.file("tags.json"), r#"{"db":null}"#);
+    assert_eq!(agent.run(&["tags", "canary=yes", "--remove", "db"]).0, 0);
+    assert_eq!(agent.run(&["tags", "--remove", "canary"]).0, 0);
+    assert_eq!(agent.file("tags.json"), "{\n  \"db\": null\n}\n");
+    let agent = crash_and_restart(agent, "second", &["--tag=db=1"]);
+    assert_eq!(advertised(&agent)["db"], Value::Null);
+}
+
+#[test]
+fn reload_applies_an_edit_that_an_earlier_command_keeps() {
+    let agent = start(Some(r#"{"api": null, "role": "web"}"#), &[]);
+    fs::write(agent.dir.path().join("tags.json"), r#"{"role": "db", "zone": null}"#).unwrap();
+    assert_eq!(agent.run(&["tags", "canary=yes"]).0, 0);
+    assert_eq!(advertised(&agent)["role"], "web");
+    let (status, text) = agent.run(&["reload"]);
+    assert!(status == 0 && text.contains("applied: tag role set to db\n"), "{text}");
+    let expected = json!({"api": "80", "canary": "yes", "name": "first", "role": "db"});
+    assert_eq!(advertised(&agent), expected);
+}
+
+#[test]
+fn invalid_edit_fails_the_reload_and_is_never_overwritten() {
+    let agent = start(Some(r#"{"api": null}"#), &[]);
+    let too_large = json!({"a": "x".repeat(600)}).to_string();
+    for (edit, error) in [(&*too_large, "512"), ("{\"api\": nu", "so nothing changed")] {
+        fs::write(agent.dir.path().join("tags.json"), edit).unwrap();
+        let (status, text) = agent.run(&["reload"]);
+        assert!(status == 1 && text.contains(error), "{text}");
+        assert_eq!(advertised(&agent), json!({"name": "first", "zone": "a"}));
+    }
+    assert_eq!(agent.run(&["tags", "zone=b"]).0, 1);
+    assert_eq!(agent.file("tags.json"), "{\"api\": nu");
+}
+
+#[test]
+fn without_a_file_a_change_lasts_until_the_settings_change_that_tag() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = write_settings(dir.path(), "[tags]\napi = '80'\nzone = 'a'\n");
+    let agent = Agent::start("first", &["--config", &config]);
+    assert_eq!(agent.run(&["tags", "zone=b", "--remove", "api"]).0, 0);
+    write_settings(dir.path(), "[tags]\napi = '81'\nzone = 'a'\n");
+    assert_eq!(agent.run(&["reload"]), (0, "applied: tag api set to 81\n".into()));
+    assert_eq!(advertised(&agent), json!({"api": "81", "name": "first", "zone": "b"}));
 }

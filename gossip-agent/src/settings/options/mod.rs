@@ -96,10 +96,10 @@ pub(crate) struct AgentOptions {
     #[arg(skip)]
     #[serde(rename = "tags")]
     pub(crate) file_tags: BTreeMap<Spanned<String>, String>,
-    /// File that keeps changes from `gossip tags` across restarts
+    /// File that keeps changes from `gossip tags` across restarts [default: tags.json in the data directory]
     ///
-    /// At startup, its entries override the configured tags, except `name`. It is a JSON object like Serf's, in which
-    /// `null` removes a tag. A tag that a health check has withdrawn is not saved as removed.
+    /// At startup and on a reload, its entries override the configured tags, except `name`. It is a JSON object like
+    /// Serf's, in which `null` removes a tag. A tag that a health check has withdrawn is not saved as removed.
     #[arg(long, env = "GOSSIP_TAGS_FILE", value_name = "FILE")]
     pub(crate) tags_file: Option<PathBuf>,
     /// Health check that withdraws a tag while it fails, such as `api=tcp:127.0.0.1:8080`. Can be repeated

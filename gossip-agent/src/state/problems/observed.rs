@@ -13,7 +13,7 @@ pub(crate) struct Observed {
     pub(crate) certificate_warning: Option<String>,
     /// Why the TLS files on disk cannot be used.
     pub(crate) tls_failure: Option<String>,
-    /// Why the last change of tags is not in the `tags-file`.
+    /// Why the last change of tags is not in the tags file.
     pub(crate) unsaved_tags: Option<String>,
     /// Why the last change of the keyring is not in the data directory.
     pub(crate) unsaved_keyring: Option<String>,
