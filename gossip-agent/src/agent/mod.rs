@@ -1,6 +1,7 @@
 //! `gossip agent`: starts the node and its servers, runs handlers and health checks, and handles reloads and signals.
 
 mod check;
+mod data_dir;
 mod error;
 mod file_limit;
 mod handlers;
@@ -205,7 +206,7 @@ fn log_overridden_tags(settings: &Settings, changes: &TagChanges) {
 }
 
 fn lock_data_dir(path: &Path) -> Result<Vec<File>, AgentError> {
-    node::lock(path).map_err(|source| AgentError::DataDir { path: path.into(), source })
+    data_dir::lock(path).map_err(|source| AgentError::DataDir { path: path.into(), source })
 }
 
 /// Waits until the node has stopped. The first signal starts a graceful leave, and the second stops it immediately.
