@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::error::AgentError;
 use super::tls::Certificates;
-use super::{listeners, node};
+use super::{data_dir, listeners, node};
 use crate::settings::Settings;
 use crate::settings::error::SettingsError;
 use crate::settings::tags_file::TagChanges;
@@ -15,6 +15,11 @@ use crate::util::text::print_stderr;
 /// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(mut settings: Settings) -> Result<(), AgentError> {
     let mut certificates = settings.tls().map(Certificates::load).transpose()?;
+    // A given directory may be for another user, but the default one is this user's.
+    if let Some(path) = settings.default_data_dir() {
+        data_dir::check(path)
+            .map_err(|source| AgentError::DataDir { path: path.into(), source })?;
+    }
     let (keyring, ring) = match Keyring::open(&settings, settings.data_dir.as_deref()) {
         Err(KeyringError::Unreadable { file, source }) if is_skipped(&file, &source) => {
             Keyring::open(&settings, None)?

@@ -77,7 +77,7 @@ impl AgentError {
                 "; choose another path with --socket"
             }
             (Self::DataDir { .. }, Some(kind)) if kind != ErrorKind::ResourceBusy => {
-                "; choose another directory with --data-dir"
+                "; choose another directory with --data-dir, or only --ephemeral to keep nothing"
             }
             _ => "",
         }
@@ -95,7 +95,7 @@ To encrypt, every agent needs the same key. For a new cluster, create it once an
 
 Then start each agent with that file, and with the address of another one:
 
-    gossip agent --key-file gossip.key --data-dir data --join HOST
+    gossip agent --key-file gossip.key --join HOST
 
 To permit plaintext on a network that you trust, or to rejoin a plaintext cluster:
 

@@ -124,6 +124,7 @@ async fn serve(
     let changes = settings.saved_tags()?;
     let tags = changes.apply(&settings.tags);
     let gossip = node::start(&settings, &tags, &ring, certificates.as_ref(), runtime).await?;
+    log_data_dir(&settings);
     log_transport(&settings, certificates.as_ref());
     log_overridden_tags(&settings, &changes);
     for text in settings.warnings(&changes).into_iter().chain(keyring.warnings()) {
@@ -136,6 +137,10 @@ async fn serve(
         transport.map(|transport| api_types::Transport { certificate_expiry, ..transport });
     let agent =
         Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), transport, leases);
+    if let Some(path) = &settings.data_dir {
+        // Clients run in other directories.
+        agent.data_dir.get_or_init(|| std::path::absolute(path).unwrap_or_else(|_| path.clone()));
+    }
     *agent.keyring() = keyring;
     // A full disk must not stop the agent.
     drop(agent.save_keyring());
@@ -182,6 +187,13 @@ pub(crate) fn spawn_background_tasks(agent: &Arc<Agent>) {
     tokio::spawn(diagnostics::measure_rtts(Arc::clone(agent)));
     tokio::spawn(diagnostics::answer_queries(Arc::clone(agent)));
     tokio::spawn(watcher::watch(Arc::clone(agent)));
+}
+
+fn log_data_dir(settings: &Settings) {
+    match &settings.data_dir {
+        Some(path) => tracing::info!("the data directory is {}", path.display()),
+        None => tracing::info!("the agent is ephemeral: its id, peers and keys end with it"),
+    }
 }
 
 fn log_transport(settings: &Settings, certificates: Option<&Certificates>) {

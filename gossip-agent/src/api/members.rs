@@ -56,6 +56,7 @@ pub(super) async fn info(State(agent): AgentState) -> Json<Info> {
         key: gossip.seal().keys().first().map(|key| key.key.id().to_string()),
         transport: agent.transport().clone(),
         seat: agent.leases.seat.map(|seat| seat.to_string()),
+        data_dir: agent.data_dir.get().map(|path| path.display().to_string()),
         clocks: agent.clocks(),
         file_errors: gossip.write_failures().iter().map(ToString::to_string).collect(),
         checks,

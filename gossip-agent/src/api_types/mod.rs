@@ -112,6 +112,9 @@ pub(crate) struct Info {
     /// The agent's seat as a lease voter, such as `0/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) seat: Option<String>,
+    /// The agent's data directory. Absent if the agent is ephemeral.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) data_dir: Option<String>,
     /// The members whose clocks differ from the local clock by more than a minute.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) clocks: Vec<Clock>,

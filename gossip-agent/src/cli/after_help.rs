@@ -10,7 +10,7 @@ Exit status:
 pub(super) const AGENT: &str = "\
 Examples:
   gossip seal generate > gossip.key
-  gossip agent --key-file gossip.key --cluster orders --data-dir data --join 10.0.0.1,10.0.0.2
+  gossip agent --key-file gossip.key --cluster orders --join 10.0.0.1,10.0.0.2
   gossip agent --key-file gossip.key --tag api=8080 --health api=http://127.0.0.1:8080/healthz
   gossip agent --bind 127.0.0.1 --handler 'query:uptime=uptime' --http 127.0.0.1:7980
   gossip agent --config /etc/gossip/agent.toml --check";

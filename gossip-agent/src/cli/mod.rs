@@ -41,7 +41,7 @@ pub(crate) enum Command {
     /// Flags override environment variables, which override the file. Whitespace around an environment variable's value
     /// is ignored, and an empty variable counts as unset.
     ///
-    /// To run several agents on one machine, give each its own --name, --bind, --socket and --data-dir.
+    /// To run several agents on one machine, give each its own --name, --bind and --socket.
     ///
     /// SIGTERM or SIGINT starts a graceful leave, and a second signal stops the agent immediately. SIGHUP reloads the
     /// configuration, like `gossip reload`. The agent logs to standard error. It exits with status 2 if the

@@ -43,6 +43,7 @@ pub(super) async fn info(common: &ClientOptions) -> CliResult {
         ("health", health(&info)),
         ("encryption", encryption),
         ("seat", info.seat.unwrap_or_default()),
+        ("data", info.data_dir.unwrap_or_default()),
         ("epoch", info.epoch.to_string()),
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];

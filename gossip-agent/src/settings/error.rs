@@ -15,6 +15,11 @@ pub(crate) enum SettingsError {
     File { file: PathBuf, line: usize, message: String },
     #[error("invalid `tags-file` {}: expected a JSON object of strings", file.display())]
     TagsFile { file: PathBuf, source: serde_json::Error },
+    #[error(
+        "there is no home directory for the agent's data: set --data-dir or an absolute XDG_STATE_HOME, or \
+         --ephemeral to keep nothing"
+    )]
+    NoHome,
     #[error("invalid tag `{0}`: expected KEY=VALUE")]
     Tag(String),
     #[error("invalid `datagram-budget`: {bytes} is out of range; expected 256 to 65,000 bytes")]

@@ -6,9 +6,7 @@ use if_addrs::Interface;
 use ipnet::IpNet;
 
 use super::error::SettingsError;
-
-/// The default port of a node.
-const PORT: u16 = 7946;
+use crate::util::net::NODE_PORT;
 
 /// Replaces the wildcard in `bind` with the only address that an interface name or a subnet selects.
 pub(super) fn bind_address(interface: &str, bind: &str) -> Result<SocketAddr, SettingsError> {
@@ -35,7 +33,7 @@ pub(super) fn bind_address(interface: &str, bind: &str) -> Result<SocketAddr, Se
 /// Returns the port of an address such as `0.0.0.0:7000` or `[::]`.
 fn wildcard_port(bind: &str) -> Option<u16> {
     if ["0.0.0.0", "::", "[::]"].contains(&bind) {
-        return Some(PORT);
+        return Some(NODE_PORT);
     }
     let bind: SocketAddr = bind.parse().ok()?;
     bind.ip().is_unspecified().then_some(bind.port())
@@ -60,7 +58,7 @@ mod tests {
             let result = bind_address(&interface, &bind);
             let (is_wildcard, port) = match bind.parse::<SocketAddr>() {
                 Ok(bind) => (bind.ip().is_unspecified(), bind.port()),
-                Err(_) => (matches!(&*bind, "0.0.0.0" | "::" | "[::]"), PORT),
+                Err(_) => (matches!(&*bind, "0.0.0.0" | "::" | "[::]"), NODE_PORT),
             };
             prop_assert_eq!(matches!(result, Err(SettingsError::InterfaceConflict)), !is_wildcard);
 

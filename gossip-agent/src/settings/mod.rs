@@ -2,6 +2,7 @@
 //!
 //! A setting is declared in [`options`], gets its default in [`Settings::read`], and has a row in [`table`].
 
+mod data_dir;
 pub(crate) mod error;
 mod file;
 pub(crate) mod handler;
@@ -80,7 +81,10 @@ pub(crate) struct Settings {
     pub(crate) insecure: bool,
     /// `None` for the default: UDP, and plain TCP for reliable delivery.
     pub(crate) transport: Option<Transport>,
+    /// `None` if the agent is ephemeral.
     pub(crate) data_dir: Option<PathBuf>,
+    /// Whether the `data-dir` setting is given.
+    has_given_data_dir: bool,
     pub(crate) seat: Option<Seat>,
     pub(crate) lease_duration: Duration,
     pub(crate) socket: PathBuf,
@@ -129,7 +133,6 @@ impl Settings {
         }
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
-        let data_dir = optional_path(options.data_dir.or(file.data_dir));
         let tags_file = optional_path(options.tags_file.or(file.tags_file));
         let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
         let advertise = address([options.advertise, file.advertise]);
@@ -140,6 +143,12 @@ impl Settings {
             }
             bind = interface::bind_address(interface, &bind)?.to_string();
         }
+        let cluster = first_non_empty([options.cluster, file.cluster]).unwrap_or_default();
+        let mut data_dir = optional_path(options.data_dir.or(file.data_dir));
+        let has_given_data_dir = data_dir.is_some();
+        if !has_given_data_dir && !options.ephemeral.or(file.ephemeral).unwrap_or(false) {
+            data_dir = data_dir::default_path(&cluster, &bind, interface.as_deref())?;
+        }
         Ok(Self {
             config,
             bind,
@@ -147,7 +156,7 @@ impl Settings {
             interface,
             join: if join.is_empty() { addresses(file.join) } else { join },
             discover: options.discover.or(file.discover).unwrap_or(false),
-            cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
+            cluster,
             tags,
             tags_file: tags_file.or_else(|| Some(data_dir.as_ref()?.join(TAGS_FILE))),
             ambiguous_tags,
@@ -173,6 +182,7 @@ impl Settings {
             insecure,
             transport,
             data_dir,
+            has_given_data_dir,
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options
@@ -187,6 +197,11 @@ impl Settings {
             log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
             log_level,
         })
+    }
+
+    /// Returns the data directory if it is the default one.
+    pub(crate) fn default_data_dir(&self) -> Option<&Path> {
+        self.data_dir.as_deref().filter(|_| !self.has_given_data_dir)
     }
 
     /// Reads the tags file. Without one, there are no changes.
@@ -487,7 +502,7 @@ mod tests {
 
     #[test]
     fn empty_data_dir_is_unset() {
-        assert_eq!(read(&[], "data-dir = \"\"").unwrap().data_dir, None);
+        assert_eq!(read(&["--ephemeral"], "data-dir = \"\"").unwrap().data_dir, None);
     }
 
     #[test]

@@ -73,10 +73,6 @@ impl Settings {
                 "`token` is not printable ASCII, so the HTTP API rejects every request: use \
                  letters and digits",
             ),
-            (
-                self.data_dir.is_none(),
-                "without `data-dir`, the agent rejoins as a new member after a restart",
-            ),
         ];
         let mut warnings = Vec::new();
         for (applies, text) in rules {

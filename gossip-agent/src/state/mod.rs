@@ -43,6 +43,8 @@ pub(crate) struct Agent {
     pub(crate) cluster: String,
     /// The path of the control socket.
     pub(crate) socket: PathBuf,
+    /// Set before the agent serves its API, unless it is ephemeral.
+    pub(crate) data_dir: OnceLock<PathBuf>,
     /// Set before the agent serves HTTP.
     pub(crate) http: OnceLock<api_types::Http>,
     /// `None` if the node uses no streams.
@@ -86,6 +88,7 @@ impl Agent {
             gossip,
             cluster,
             socket,
+            data_dir: OnceLock::new(),
             http: OnceLock::new(),
             transport: Mutex::new(transport),
             started: Instant::now(),

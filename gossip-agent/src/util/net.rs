@@ -6,6 +6,22 @@ use std::net::{IpAddr, SocketAddr};
 use gossip_tokio::error::AmbiguousHost;
 use tokio::net::lookup_host;
 
+/// The default port of a node.
+pub(crate) const NODE_PORT: u16 = 7946;
+
+/// Returns a node's address as `HOST:PORT`, in the same text for its usual spellings. It resolves no name.
+pub(crate) fn with_node_port(address: &str) -> String {
+    if let Ok(address) = address.parse::<SocketAddr>() {
+        return address.to_string();
+    }
+    if let Ok(ip) = address.trim_matches(['[', ']']).parse() {
+        return SocketAddr::new(ip, NODE_PORT).to_string();
+    }
+    let split = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let (host, port) = split.unwrap_or((address, NODE_PORT));
+    format!("{}:{port}", host.to_ascii_lowercase())
+}
+
 /// Resolves an address, using the default port if it has none.
 pub(crate) async fn resolve(address: &str, default_port: u16) -> io::Result<Vec<SocketAddr>> {
     if address.parse::<u16>().is_ok() {

@@ -3,6 +3,7 @@
 mod access;
 mod api;
 mod commands;
+mod data_dir;
 mod demo;
 #[cfg(target_os = "linux")]
 mod discovery;

@@ -72,6 +72,8 @@ pub(crate) fn gossip(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_gossip"));
     let path = std::env::var_os("PATH").unwrap_or_default();
     command.args(arguments).env_clear().env("PATH", path);
+    // Without `HOME`, an agent would still find the caller's home directory.
+    command.env("GOSSIP_EPHEMERAL", "yes");
     command
 }
 

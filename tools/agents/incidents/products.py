@@ -29,7 +29,7 @@ SERF_EVENT = re.compile(r"serf: EventMember(Join|Failed|Leave)[^:]*: (\S+)")
 
 
 class Gossip(Agent):
-    """A gossip agent without a data directory, which draws a new ID at each start. Like Serf, it sends plaintext."""
+    """An ephemeral gossip agent, which draws a new ID at each start. Like Serf, it sends plaintext."""
 
     def __init__(self, program: Path, host: Host, folder: Path, seeds: list[Host]) -> None:
         super().__init__(host, folder, program, [f"--join={','.join(map(address_of, seeds))}", "--cluster=incidents"])

@@ -54,8 +54,10 @@ class Agent:
         return self.name
 
     def command(self) -> list[str]:
-        # 0.1.4 ignores the environment variable, but rejects the flag.
-        environment = ["env", "GOSSIP_INSECURE=yes"] if self.insecure else []
+        # 0.1.4 ignores these environment variables, but rejects their flags. A data directory overrides the first.
+        environment = ["env", "GOSSIP_EPHEMERAL=yes"]
+        if self.insecure:
+            environment.append("GOSSIP_INSECURE=yes")
         identity = [f"--name={self.name}", f"--bind={self.bind}", f"--advertise={self.address}"]
         files = [f"--socket={self.socket}"]
         if self.data_dir:

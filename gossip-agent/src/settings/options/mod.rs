@@ -267,12 +267,18 @@ pub(crate) struct AgentOptions {
     /// proxy's address. The proxy must pass TCP through unchanged, without the PROXY protocol.
     #[arg(long, env = "GOSSIP_BEHIND_PROXY")]
     pub(crate) behind_proxy: Option<bool>,
-    /// Directory that persists the node's id, known peers, shared keys, keyring changes and token across restarts
+    /// Directory that persists the node's id, known peers, shared keys, token, and tag and keyring changes
     ///
-    /// Without it, the agent joins as a new member on every start. Shared keys are saved every five seconds. Never copy
-    /// the directory to a second running agent.
+    /// The default is a directory for this host, cluster name and bind address, in $XDG_STATE_HOME/gossip or
+    /// ~/.local/state/gossip. The agent does not start unless it is writable. Shared keys are saved every five seconds.
+    /// Never copy the directory to a second running agent.
     #[arg(long, env = "GOSSIP_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
+    /// Run without the default data directory, and join as a new member on every start
+    ///
+    /// Shared keys then survive only on other members. Port 0 in --bind implies this, and --data-dir overrides it.
+    #[arg(long, env = "GOSSIP_EPHEMERAL")]
+    pub(crate) ephemeral: Option<bool>,
     /// Make this agent a voter for leases, in a numbered seat such as 0/3
     ///
     /// Use three or five voters, and at most 15. Ordinals start at 0, and no two agents may have the same one. `gossip
@@ -298,8 +304,8 @@ pub(crate) struct AgentOptions {
     /// The default port is 7980, and /v1/openapi.json describes the API. There is no TLS, so prefer a loopback address
     /// with an SSH tunnel or a proxy.
     ///
-    /// Requests need a token. Unless you configure one, the agent generates it, and keeps it in --data-dir if that is
-    /// set. `gossip token` prints it, and `gossip ui` prints a link to the web UI.
+    /// Requests need a token. Unless you configure one, the agent generates it, and keeps it in its data directory.
+    /// `gossip token` prints it, and `gossip ui` prints a link to the web UI.
     #[arg(long, env = "GOSSIP_HTTP", value_name = "HOST:PORT")]
     pub(crate) http: Option<String>,
     /// File with the bearer token for the HTTP API, in printable ASCII. Overrides GOSSIP_TOKEN

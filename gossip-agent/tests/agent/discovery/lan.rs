@@ -63,12 +63,16 @@ impl Host {
         String::from_utf8(self.0.run(line).unwrap()).unwrap()
     }
 
-    /// Returns `gossip agent --insecure` with these options, without the caller's environment and signal state.
+    /// Returns an insecure, ephemeral agent with these options, without the caller's environment and signal state.
     pub(super) fn command(&self, options: &[&str]) -> Command {
         signals::reset_for_children();
         let mut command = self.0.command(env!("CARGO_BIN_EXE_gossip"));
         let path = std::env::var_os("PATH").unwrap_or_default();
-        command.args(["agent", "--insecure"]).args(options).env_clear().env("PATH", path);
+        command
+            .args(["agent", "--insecure", "--ephemeral"])
+            .args(options)
+            .env_clear()
+            .env("PATH", path);
         command
     }
 

@@ -56,6 +56,7 @@ fn state(members: usize) -> State {
         key: None,
         transport: None,
         seat: None,
+        data_dir: None,
         clocks: Vec::new(),
         file_errors: Vec::new(),
         checks: Vec::new(),
