@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use super::error::AgentError;
+use super::guard::Guard;
 use super::tls::Certificates;
 use super::{data_dir, listeners, node};
 use crate::settings::Settings;
@@ -26,6 +27,7 @@ pub(crate) async fn check(mut settings: Settings) -> Result<(), AgentError> {
         }
         opened => opened?,
     };
+    Guard::open(&settings, certificates.as_ref(), &keyring, &ring).await?;
     let changes = match settings.saved_tags() {
         Err(SettingsError::Unreadable { file, source }) if is_skipped(&file, &source) => {
             TagChanges::default()

@@ -7,6 +7,9 @@ use std::path::Path;
 
 use rustix::fs::{Access, access};
 
+/// The name of the node's snapshot in the data directory.
+pub(super) const SNAPSHOT: &str = "snapshot";
+
 /// Locks the data directory until the returned files are closed.
 ///
 /// It locks both the file `lock`, which works on all file systems, and the directory itself, because a full disk may
@@ -29,7 +32,7 @@ fn lock_exclusively(file: File) -> io::Result<File> {
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => {
-            let text = "another agent is using it: choose another --data-dir";
+            let text = "another agent is using it: choose another --bind, and another --data-dir if that is set";
             Err(io::Error::new(ErrorKind::ResourceBusy, text))
         }
         Err(TryLockError::Error(error)) => Err(error),

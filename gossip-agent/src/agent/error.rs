@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use gossip_tokio::error::{Insecure, PlaintextCause};
 
+use super::guard::GuardError;
 use super::tls::TlsError;
 use crate::settings::error::SettingsError;
 use crate::state::keyring::KeyringError;
@@ -25,6 +26,8 @@ pub(crate) enum AgentError {
     Node(#[from] gossip_tokio::Error),
     #[error("cannot use the data directory {}", path.display())]
     DataDir { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Guard(#[from] GuardError),
     #[error("cannot open the control socket {}", path.display())]
     Socket { path: PathBuf, source: io::Error },
     #[error("cannot open the HTTP interface at {address}")]
@@ -55,6 +58,7 @@ impl AgentError {
             | Self::Tls(_)
             | Self::Refused { .. }
             | Self::Keyring(_)
+            | Self::Guard(GuardError::Refused { .. })
             | Self::Insecure(_) => ExitCode::from(2),
             _ => ExitCode::FAILURE,
         }
@@ -76,8 +80,10 @@ impl AgentError {
             (Self::Socket { .. }, Some(ErrorKind::NotFound | ErrorKind::PermissionDenied)) => {
                 "; choose another path with --socket"
             }
-            (Self::DataDir { .. }, Some(kind)) if kind != ErrorKind::ResourceBusy => {
-                "; choose another directory with --data-dir, or only --ephemeral to keep nothing"
+            (Self::DataDir { .. } | Self::Guard(_), Some(kind))
+                if kind != ErrorKind::ResourceBusy =>
+            {
+                "; choose another directory with --data-dir, or use --ephemeral instead to keep nothing"
             }
             _ => "",
         }

@@ -4,6 +4,7 @@ mod check;
 mod data_dir;
 mod error;
 mod file_limit;
+mod guard;
 mod handlers;
 mod health;
 mod listeners;
@@ -32,6 +33,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
 use self::error::AgentError;
+use self::guard::Guard;
 use self::handlers::Handlers;
 use self::health::Health;
 use self::logs::{Log, LogLevel};
@@ -121,9 +123,18 @@ async fn serve(
     };
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
     let (keyring, ring) = Keyring::open(&settings, settings.data_dir.as_deref())?;
+    let mut guard = Guard::open(&settings, certificates.as_ref(), &keyring, &ring).await?;
     let changes = settings.saved_tags()?;
     let tags = changes.apply(&settings.tags);
     let gossip = node::start(&settings, &tags, &ring, certificates.as_ref(), runtime).await?;
+    // Settings that failed to start must not be recorded.
+    if let Some(guard) = &mut guard {
+        match guard.save() {
+            // A full disk must not stop the agent, unless it would leave the directory unguarded.
+            Err(error) if guard.has_record() => tracing::warn!("{}", Report(&error)),
+            result => result?,
+        }
+    }
     log_data_dir(&settings);
     log_transport(&settings, certificates.as_ref());
     log_overridden_tags(&settings, &changes);
@@ -176,7 +187,8 @@ async fn serve(
     });
     agent.tags_file().clone_from(&settings.tags_file);
     let options = options.clone();
-    let reloader = Reloader { agent, options, settings, level, handlers, health, certificates };
+    let reloader =
+        Reloader { agent, options, settings, level, handlers, health, certificates, guard };
     let result = until_stopped(reloader).await;
     servers.join_all().await;
     result

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use gossip_tokio::{Error, Report};
 use humantime::format_duration;
 
+use super::guard::Guard;
 use super::handlers::Handlers;
 use super::health::Health;
 use super::logs::LogLevel;
@@ -31,6 +32,7 @@ pub(super) struct Reloader {
     pub(super) handlers: Handlers,
     pub(super) health: Health,
     pub(super) certificates: Option<Certificates>,
+    pub(super) guard: Option<Guard>,
 }
 
 impl Reloader {
@@ -103,6 +105,8 @@ impl Reloader {
             self.settings.key_file = new.key_file;
             self.settings.keys = new.keys;
         }
+        self.update_guard();
+        outcomes.extend(self.save_guard().err().map(Err));
         outcomes.extend(self.agent.save_keyring().err().map(Err));
         if self.settings.handlers != new.handlers {
             self.handlers.replace(&self.agent, &new.handlers);
@@ -125,6 +129,24 @@ impl Reloader {
         if let Some(transport) = &mut *self.agent.transport() {
             transport.certificate_expiry = Some(certificates.expiry());
         }
+        if self.update_guard()
+            && let Err(text) = self.save_guard()
+        {
+            tracing::warn!("{text}");
+        }
+    }
+
+    /// Passes the settings in effect to the guard, and returns whether its record has changed.
+    fn update_guard(&mut self) -> bool {
+        let Some(guard) = &mut self.guard else { return false };
+        let keys = self.agent.gossip.seal().keys();
+        let primary = keys.first().map(|status| &status.key);
+        guard.follow(&self.settings, self.certificates.as_ref(), primary)
+    }
+
+    fn save_guard(&mut self) -> Result<(), String> {
+        let saved = self.guard.as_mut().map_or(Ok(()), Guard::save);
+        saved.map_err(|error| format!("{}; run `gossip reload` to try again", Report(&error)))
     }
 
     /// Reads the TLS files again, if the agent started with TLS.

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 use std::iter::zip;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::ValueEnum;
 use humantime::format_duration;
@@ -49,7 +49,11 @@ impl Settings {
             ("cluster", Restart, text(&self.cluster)),
             ("name", Reload, Text(sanitize(&self.tags["name"]))),
             ("tags", Reload, list(tags)),
-            ("tags-file", Restart, path(&self.tags_file, self.tags_file == usual_tags_file)),
+            (
+                "tags-file",
+                Restart,
+                path(self.tags_file.as_deref(), self.tags_file == usual_tags_file),
+            ),
             ("health", Reload, list(checks)),
             ("health-interval", Reload, text(format_duration(health.interval))),
             ("health-timeout", Reload, text(format_duration(health.timeout))),
@@ -76,7 +80,7 @@ impl Settings {
                 RestartWhileSet,
                 streams.map_or(Unset, |it| yes_or_no(it.behind_proxy)),
             ),
-            ("data-dir", Restart, path(&self.data_dir, !self.has_given_data_dir)),
+            ("data-dir", Restart, path(self.data_dir.as_deref(), !self.has_given_data_dir)),
             ("ephemeral", Restart, yes_or_no(self.data_dir.is_none())),
             ("seat", Restart, optional(self.seat)),
             ("lease-duration", Restart, text(format_duration(self.lease_duration))),
@@ -136,8 +140,8 @@ fn optional(value: Option<impl Display>) -> Value<'static> {
     value.map_or(Value::Unset, text)
 }
 
-fn path(path: &Option<PathBuf>, is_derived: bool) -> Value<'_> {
-    path.as_deref().map_or(Value::Unset, if is_derived { Value::Derived } else { Value::Path })
+fn path(path: Option<&Path>, is_derived: bool) -> Value<'_> {
+    path.map_or(Value::Unset, if is_derived { Value::Derived } else { Value::Path })
 }
 
 fn list(items: impl Iterator<Item = String>) -> Value<'static> {

@@ -5,6 +5,7 @@ mod stranger;
 
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::ops::Range;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use procfs::process::Process;
@@ -314,5 +315,23 @@ fn interface_must_select_exactly_one_address() {
     ] {
         let (code, output) = outcome(host.command(options).arg("--check"));
         assert!(code == status && output.contains(text), "{options:?}: {output}");
+    }
+}
+
+#[test]
+fn default_directory_follows_discovery_and_knows_its_own_address() {
+    let Some(lan) = Lan::new(0) else { return };
+    let host = lan.host(1);
+    let home = tempfile::tempdir().unwrap();
+    let command = |options: &[&str]| {
+        let mut command = host.command(&["--bind", "0.0.0.0:7946"]);
+        command.args(options).env_remove("GOSSIP_EPHEMERAL").env("HOME", home.path());
+        command
+    };
+    let dir = Rc::new(tempfile::tempdir().unwrap());
+    drop(Agent::spawn(dir, "a", &mut command(&["--discover"])));
+    for (option, status) in [("--discover", 0), ("--join=10.0.0.1", 0), ("--join=10.0.0.2", 2)] {
+        let (code, text) = outcome(&mut command(&["--check", option]));
+        assert_eq!(code, status, "{option}: {text}");
     }
 }

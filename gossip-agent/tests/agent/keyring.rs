@@ -16,15 +16,15 @@ use crate::running::{Agent, gossip, outcome, wait_for};
 const FILES: [&str; 4] = ["--key-file", "keys", "--data-dir", "data"];
 
 /// Returns the key that a letter stands for in these tests.
-fn key(letter: char) -> SealKey {
+pub(crate) fn key(letter: char) -> SealKey {
     SealKey::new(Suite::default(), [letter as u8; 32])
 }
 
-fn id(letter: char) -> String {
+pub(crate) fn id(letter: char) -> String {
     key(letter).id().to_string()
 }
 
-fn write_keys(dir: &TempDir, file: &str, letters: &str) {
+pub(crate) fn write_keys(dir: &TempDir, file: &str, letters: &str) {
     let lines = Vec::from_iter(letters.chars().map(|letter| key(letter).reveal().to_string()));
     fs::write(dir.path().join(file), lines.join("\n")).unwrap();
 }
@@ -46,7 +46,7 @@ fn restart(mut agent: Agent, letters: &str, arguments: &[&str]) -> Agent {
     Agent::start_in(Rc::clone(&agent.dir), name, arguments)
 }
 
-fn reload(agent: &Agent, letters: &str) -> (i32, String) {
+pub(crate) fn reload(agent: &Agent, letters: &str) -> (i32, String) {
     write_keys(&agent.dir, "keys", letters);
     let result = agent.run(&["reload"]);
     // The service manager's socket holds only a few notices.
@@ -56,13 +56,13 @@ fn reload(agent: &Agent, letters: &str) -> (i32, String) {
 }
 
 /// Runs a subcommand of `gossip seal` that must succeed, and returns all that it printed.
-fn seal(agent: &Agent, arguments: &[&str]) -> String {
+pub(crate) fn seal(agent: &Agent, arguments: &[&str]) -> String {
     let (status, text) = agent.run(&[&["seal"], arguments].concat());
     assert_eq!(status, 0, "{arguments:?}: {text}");
     text
 }
 
-fn add(agent: &Agent, letter: char, flags: &[&str]) -> String {
+pub(crate) fn add(agent: &Agent, letter: char, flags: &[&str]) -> String {
     write_keys(&agent.dir, "added", &letter.to_string());
     seal(agent, &[&["add", agent.dir.path().join("added").to_str().unwrap()], flags].concat())
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod api;
+mod cluster_guard;
 mod commands;
 mod data_dir;
 mod demo;

@@ -1,17 +1,19 @@
 //! The rustls configurations of an agent, from files that its peers would accept.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, TrustAnchor, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, Error, RootCertStore, ServerConfig};
+use sha2::{Digest, Sha256};
 
 use super::error::{Cause, TlsError};
 use super::expiry::Expiry;
@@ -32,6 +34,8 @@ pub(super) struct Configs {
     pub(super) client: ClientConfig,
     pub(super) server: ServerConfig,
     pub(super) expiry: Expiry,
+    /// A fingerprint of each trusted CA.
+    pub(super) authorities: BTreeSet<String>,
 }
 
 impl Files {
@@ -64,6 +68,7 @@ impl Files {
         own.keys_match().map_err(|_| in_key(Cause::KeyMismatch(settings.cert.clone())))?;
         let expiry = Expiry::find(now, |time| verify(time).is_ok());
 
+        let authorities = verifiers.fingerprints(&settings.name);
         let own = Arc::new(SingleCertAndKey::from(own));
         let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&TLS13])?
@@ -73,7 +78,7 @@ impl Files {
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(verifiers.client)
             .with_cert_resolver(own);
-        Ok(Configs { client, server, expiry })
+        Ok(Configs { client, server, expiry, authorities })
     }
 }
 
@@ -87,6 +92,7 @@ fn provider() -> CryptoProvider {
 
 /// The verifiers of server and client certificates. An agent has both roles.
 struct Verifiers {
+    roots: Arc<RootCertStore>,
     server: Arc<WebPkiServerVerifier>,
     client: Arc<dyn ClientCertVerifier>,
 }
@@ -99,12 +105,25 @@ impl Verifiers {
         }
         let roots = Arc::new(roots);
         let server = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
-        let client = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
+        let client = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
         let invalid = |error: VerifierBuilderError| Cause::Invalid(error.to_string());
         Ok(Self {
+            roots,
             server: server.build().map_err(invalid)?,
             client: client.build().map_err(invalid)?,
         })
+    }
+
+    /// Hashes each CA's public key, which outlasts a renewal, with the name that members have under that CA.
+    ///
+    /// Data directories store the result, so it must never change.
+    fn fingerprints(&self, name: &str) -> BTreeSet<String> {
+        let fingerprint = |root: &TrustAnchor<'_>| {
+            let hash = Sha256::new().chain_update(&root.subject_public_key_info);
+            let hash = hash.chain_update(name.to_ascii_lowercase()).finalize();
+            hash.iter().map(|byte| format!("{byte:02x}")).collect()
+        };
+        self.roots.roots.iter().map(fingerprint).collect()
     }
 
     fn verify(

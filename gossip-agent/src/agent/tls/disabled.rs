@@ -1,5 +1,7 @@
 //! The stand-in for TLS in a build without the feature `tls`.
 
+use std::collections::BTreeSet;
+
 use gossip_tokio::Builder;
 
 use crate::settings::transport::TlsSettings;
@@ -25,6 +27,10 @@ impl Certificates {
     }
 
     pub(super) fn expiry(&self) -> String {
+        match *self {}
+    }
+
+    pub(super) fn authorities(&self) -> BTreeSet<String> {
         match *self {}
     }
 

@@ -6,6 +6,7 @@ mod expiry;
 mod explain;
 mod pem;
 
+use std::collections::BTreeSet;
 use std::time::SystemTime;
 
 use gossip_tokio::{Builder, Report, Tls};
@@ -23,6 +24,7 @@ pub(super) struct Certificates {
     settings: TlsSettings,
     files: Files,
     expiry: Expiry,
+    authorities: BTreeSet<String>,
     /// Why the last reload failed, if it did.
     failure: Option<Failure>,
 }
@@ -35,10 +37,10 @@ struct Failure {
 impl Certificates {
     pub(super) fn load(settings: &TlsSettings) -> Result<Self, TlsError> {
         let files = Files::read(settings)?;
-        let Configs { client, server, expiry } = files.configs(settings)?;
+        let Configs { client, server, expiry, authorities } = files.configs(settings)?;
         let tls = Tls::new(client, server, &settings.name);
         let settings = settings.clone();
-        Ok(Self { tls, settings, files, expiry, failure: None })
+        Ok(Self { tls, settings, files, expiry, authorities, failure: None })
     }
 
     /// Makes a node use TLS with these certificates, and with all that replace them.
@@ -50,6 +52,11 @@ impl Certificates {
     /// Returns when the certificate in use expires, in RFC 3339.
     pub(super) fn expiry(&self) -> String {
         date(self.expiry.time).to_string()
+    }
+
+    /// Returns a fingerprint of each trusted CA.
+    pub(super) fn authorities(&self) -> BTreeSet<String> {
+        self.authorities.clone()
     }
 
     /// Describes the certificate in use.
@@ -128,10 +135,12 @@ impl Certificates {
         let files = Files::read(&settings).map_err(refusal)?;
         let has_changed = files != self.files;
         if has_changed {
-            let Configs { client, server, expiry } = files.configs(&settings).map_err(refusal)?;
+            let Configs { client, server, expiry, authorities } =
+                files.configs(&settings).map_err(refusal)?;
             self.tls.reload(client, server);
             self.files = files;
             self.expiry = expiry;
+            self.authorities = authorities;
         }
         self.settings = settings;
         Ok(has_changed)

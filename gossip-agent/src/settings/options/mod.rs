@@ -270,8 +270,10 @@ pub(crate) struct AgentOptions {
     /// Directory that persists the node's id, known peers, shared keys, token, and tag and keyring changes
     ///
     /// The default is a directory for this host, cluster name and bind address, in $XDG_STATE_HOME/gossip or
-    /// ~/.local/state/gossip. The agent does not start unless it is writable. Shared keys are saved every five seconds.
-    /// Never copy the directory to a second running agent.
+    /// ~/.local/state/gossip. The agent does not start if that directory is not writable, or if it was used with
+    /// wholly other encryption keys or CAs, or in plaintext with wholly other seeds and peers.
+    ///
+    /// Shared keys are saved every five seconds. Never copy the directory to a second running agent.
     #[arg(long, env = "GOSSIP_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Run without the default data directory, and join as a new member on every start

@@ -7,8 +7,8 @@ mod reload;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use gossip_tokio::seal::SealKeyId;
-use gossip_tokio::{KeyRing, Seal};
+use gossip_tokio::seal::{SealKeyId, SealMode};
+use gossip_tokio::{KeyRing, Seal, SealKey};
 
 use self::changes::Changes;
 use crate::settings::Settings;
@@ -84,6 +84,16 @@ impl Keyring {
     /// Returns whether changes survive a restart.
     pub(crate) fn is_persistent(&self) -> bool {
         self.path.is_some()
+    }
+
+    /// Returns the saved keys that the key file did not list.
+    pub(crate) fn saved_keys(&self) -> &[SealKey] {
+        &self.saved.added
+    }
+
+    /// Returns the saved mode, or `None` if none is saved.
+    pub(crate) fn saved_mode(&self) -> Option<SealMode> {
+        self.saved.mode
     }
 
     /// Returns whether a command has removed a key, or the key file has dropped it.

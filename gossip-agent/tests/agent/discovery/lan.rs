@@ -68,11 +68,7 @@ impl Host {
         signals::reset_for_children();
         let mut command = self.0.command(env!("CARGO_BIN_EXE_gossip"));
         let path = std::env::var_os("PATH").unwrap_or_default();
-        command
-            .args(["agent", "--insecure", "--ephemeral"])
-            .args(options)
-            .env_clear()
-            .env("PATH", path);
+        command.args(["agent", "--insecure"]).args(options).env_clear().env("PATH", path);
         command
     }
 
