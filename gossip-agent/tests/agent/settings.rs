@@ -47,7 +47,7 @@ fn empty_env_vars_count_as_unset() {
     let variables: Vec<_> = variables.map(|variable| (variable, "")).collect();
     assert!(variables.len() > 15, "{variables:?}");
     let mut command = gossip(&["agent", "--config", &file, "--socket"]);
-    command.arg(dir.path().join("socket")).envs(variables);
+    command.arg(dir.path().join("socket")).envs(variables).env("HOME", dir.path());
     let output = command.env("GOSSIP_JOIN", " 127.0.0.1, ").output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(error.contains("invalid `bind`: invalid address `file:`"), "{error}");

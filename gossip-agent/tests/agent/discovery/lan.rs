@@ -69,6 +69,7 @@ impl Host {
         let mut command = self.0.command(env!("CARGO_BIN_EXE_gossip"));
         let path = std::env::var_os("PATH").unwrap_or_default();
         command.args(["agent", "--insecure"]).args(options).env_clear().env("PATH", path);
+        command.env("GOSSIP_EPHEMERAL", "yes");
         command
     }
 
