@@ -176,9 +176,9 @@ pub(super) async fn tags(State(agent): AgentState) -> Json<Tags> {
 
 /// Change this node's tags
 ///
-/// Applies all changes atomically, and returns the resulting tags. Changes other than to `name` survive a restart, unless
-/// the agent has neither a data directory nor a `tags-file`. Returns 413 if the tags would exceed their size limit, which
-/// is 512 bytes by default, and 507 if they have changed but cannot be saved.
+/// Applies all changes atomically, and returns the resulting tags. Changes other than to `name` survive a restart,
+/// unless the agent has neither a data directory nor a `tags-file`. Returns 413 if the tags would exceed their size
+/// limit, which is 512 bytes by default, and 507 if they have changed but cannot be saved.
 #[utoipa::path(
     patch,
     path = "/v1/tags",

@@ -29,8 +29,8 @@ const FILE: &str = "cluster";
 pub(crate) enum GuardError {
     #[error(
         "the default data directory {} may belong to another cluster: {reason}\n\n\
-         For another cluster, choose another --cluster or --data-dir, delete that directory, or use --ephemeral to keep \
-         nothing.\n\
+         For another cluster, choose another --cluster or --data-dir, delete that directory, or use --ephemeral to \
+         keep nothing.\n\
          Only if this is the same cluster, delete the file `{FILE}` in that directory.",
         directory.display()
     )]
