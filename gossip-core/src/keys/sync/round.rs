@@ -93,6 +93,8 @@ pub(super) struct Round {
     failures: u8,
     /// The peers whose sweeps have failed since the first confirmation, once per penalty.
     penalties: Vec<NodeId>,
+    /// The peers whose sweeps have stalled for a download.
+    downloaders: Peers,
     /// Whether the local store was full when the round last advanced.
     was_full: bool,
 }
@@ -129,6 +131,7 @@ impl Round {
             timeouts: 0,
             failures: 0,
             penalties: Vec::new(),
+            downloaders: Peers::new(),
             was_full: false,
         }
     }
@@ -310,10 +313,18 @@ impl Round {
         // The next pings follow after a backoff, and have their own retries.
         self.timeouts = 1;
         self.unanswered = 0;
+        let has_downloaded = self.downloaders.contains(&sweep.with);
         let penalties = match sweep.stall_cause {
-            // The download fills the link, which explains an earlier silence.
-            StallCause::Downloading => return self.penalties.retain(|peer| *peer != sweep.with),
+            StallCause::Downloading => {
+                if !has_downloaded {
+                    self.downloaders.push(sweep.with);
+                }
+                // The download fills the link, which explains an earlier silence.
+                return self.penalties.retain(|peer| *peer != sweep.with);
+            }
             StallCause::Idle => 1,
+            // A link that the download still fills can drop all polls of several sweeps.
+            StallCause::Silent if has_downloaded => 1,
             StallCause::Silent => PEER_PENALTIES / 2,
         };
         self.failures = self.failures.saturating_add(1);

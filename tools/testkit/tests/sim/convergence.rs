@@ -157,12 +157,15 @@ fn barrier_does_not_count_an_outage_against_the_peers() {
 
 #[test]
 fn barrier_waits_for_a_slow_download_beside_a_full_peer() {
-    let mut sim = cluster(1, 3, &Config::lan());
-    let full = sim.add(local(3), Config::lan().with(|config| config.requests.max_frame = 4_096));
-    sim.join(full, [0]);
-    sim.run_for(ms(5_000));
-    sim.set_access(2, Access::default().downlink(Link::mbit(0.1)));
-    assert_eq!(copies_at_barrier(&mut sim, 1_000_000), 2);
+    for seed in 1..=4 {
+        let mut sim = cluster(seed, 3, &Config::lan());
+        let full =
+            sim.add(local(3), Config::lan().with(|config| config.requests.max_frame = 4_096));
+        sim.join(full, [0]);
+        sim.run_for(ms(5_000));
+        sim.set_access(2, Access::default().downlink(Link::mbit(0.1)));
+        assert_eq!(copies_at_barrier(&mut sim, 1_000_000), 2);
+    }
 }
 
 #[test]
