@@ -162,6 +162,9 @@ pub struct KeysConfig {
     /// overrides an earlier write that its side of a partition never saw. That holds for this period, and then for as
     /// long as it is among the most recent `max / 9` removals (about 14,000 by default).
     ///
+    /// An expired shared key has no tombstone. It overrides earlier writes for as long as it is among the `max / 9`
+    /// expired keys that were written last. These do not count as removals.
+    ///
     /// Presets: 1 h.
     #[doc(alias = "tombstone")]
     pub grace: Duration,

@@ -258,7 +258,7 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
         KeysMessage::Key(record) => key(fields, record, None),
         KeysMessage::Want(want) => fields.shorts("key", want.iter()),
         KeysMessage::History(it) => {
-            let store::HistoryPage { keys, digest, is_answer, place, extracts } = it;
+            let store::HistoryPage { keys, digest, is_answer, place, extracts, expiry_digest } = it;
             fields.fixed("fingerprint of the keys", 8, keys);
             fields.fixed("digest of the history", 8, digest);
             fields.flag("answer", is_answer);
@@ -274,6 +274,9 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
                 fields.varint("version", version);
             }
             fields.bytes("extracts", extracts);
+            if let Some(digest) = expiry_digest {
+                fields.fixed("digest of the expiries", 8, u64::from_le_bytes(digest));
+            }
         }
         KeysMessage::Clock(store::WallClock { millis, asks, stamp }) => {
             fields.varint("ms since 1970", millis);

@@ -9,7 +9,7 @@ use super::values::retained::Retained;
 use super::values::upload::{write_offers, write_piece};
 use crate::member::Table;
 use crate::transport::draft::KeysDraft;
-use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
+use crate::wire::keys::{ClockReading, HistoryPosition, Sequence, SequenceKind};
 use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, PIECE_WANT};
 use crate::wire::{HEADER, Rest, Writer};
 use crate::{Address, Instant};
@@ -33,8 +33,15 @@ impl KeysDraft {
             Self::HistoryRequest { from } => {
                 writer.put(HISTORY, &history_message(cx, false, Some(*from), &[]));
             }
-            &mut Self::Page { from, has_same_history, has_same_keys } => {
-                write_history_page(cx, from, has_same_history, has_same_keys, writer);
+            &mut Self::Page { from, has_same_history, needs_expiries, has_same_keys } => {
+                write_history_page(
+                    cx,
+                    from,
+                    has_same_history,
+                    needs_expiries,
+                    has_same_keys,
+                    writer,
+                );
             }
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
             Self::Expired(record) => _ = writer.put(KEY, &Rest(record)),
@@ -57,6 +64,7 @@ fn write_history_page<A: Address>(
     cx: &mut StoreContext<'_, A>,
     from: HistoryPosition,
     has_same_history: bool,
+    needs_expiries: bool,
     has_same_keys: bool,
     writer: &mut Writer<'_>,
 ) {
@@ -65,7 +73,13 @@ fn write_history_page<A: Address>(
     let extent_of = |of: &Sequence, changed: Instant, gaps: usize| {
         let is_recent = cx.now < changed + BUSY_WRITER_TIME;
         let is_live = has_live_owner(cx.table, of);
-        if (of.is_shared && has_same_history) || (is_live && !is_recent) {
+        if of.is_shared && has_same_history && !needs_expiries {
+            // Shared sequences come last, and scanning them would take several empty pages.
+            Extent::End
+        } else if of.kind() == SequenceKind::Expiry {
+            // A node of 0.1.4 would take expiries for removals, and evict real ones for them.
+            if needs_expiries { Extent::All } else { Extent::Nothing }
+        } else if (of.is_shared && has_same_history) || (is_live && !is_recent) {
             Extent::Nothing
         } else if is_live || (is_recent && gaps > FEW_GAPS && !has_same_keys) {
             Extent::UpToFirstGap
@@ -91,6 +105,7 @@ fn history_message<'a, A>(
         is_answer,
         place,
         extracts,
+        expiry_digest: (!is_answer).then(|| cx.store.history.expiry_digest().to_le_bytes()),
     }
 }
 

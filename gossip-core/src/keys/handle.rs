@@ -329,6 +329,9 @@ impl ReplicatedKeys {
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(HistoryPosition::FIRST),
                 has_same_history: page.digest == self.store.history.digest(),
+                needs_expiries: page.expiry_digest.is_some_and(|digest| {
+                    u64::from_le_bytes(digest) != self.store.history.expiry_digest()
+                }),
                 has_same_keys: page.keys == self.store.records.fingerprint(),
             };
             base.cx().respond(source, reply, page.into());

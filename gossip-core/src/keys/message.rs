@@ -10,6 +10,7 @@ use crate::replica::Want;
 use crate::signed::Signature;
 use crate::wire::keys::{
     ClockReading, HistoryPosition, Import, ImportStatus, PieceWant, ValuePosition,
+    serialize_appended,
 };
 use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, KEY_WANT, PIECE, PIECE_WANT};
 use crate::wire::{Bytes, ReadError, Reader, Rest, take};
@@ -40,7 +41,7 @@ impl<'a> KeysMessage<'a> {
         match kind {
             KEY => KeyRecord::read(body).map(Self::Key).ok_or(ReadError::Malformed),
             KEY_WANT => take(body).map(Self::Want),
-            HISTORY => take(body).map(Self::History),
+            HISTORY => HistoryPage::read(body).map(Self::History).ok_or(ReadError::Malformed),
             CLOCK => WallClock::read(body).map(Self::Clock).ok_or(ReadError::Malformed),
             PIECE_WANT => PieceWant::read(body).map(Self::PieceWant).ok_or(ReadError::Malformed),
             PIECE => Piece::read(body).map(Self::Piece).ok_or(ReadError::Malformed),
@@ -98,11 +99,20 @@ pub(crate) struct HistoryPage<'a> {
     pub(crate) place: Option<HistoryPosition>,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) extracts: &'a [u8],
+    /// In a request, the digest of the sender's expiries. A sender without it keeps none.
+    #[serde(serialize_with = "serialize_appended", skip_deserializing)]
+    pub(crate) expiry_digest: Option<[u8; 8]>,
 }
 
-impl HistoryPage<'_> {
+impl<'a> HistoryPage<'a> {
     /// Maximum encoded size without the extracts.
     pub(crate) const OVERHEAD: usize = 48;
+
+    fn read(body: &'a [u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let page = reader.value()?;
+        Some(Self { expiry_digest: reader.array(), ..page })
+    }
 }
 
 /// The sender's clocks, for skew detection.

@@ -289,9 +289,9 @@ impl<A: Address> Node<A> {
     ///
     /// # TTLs
     ///
-    /// With a `ttl`, the key expires on all members at the same time unless it is set again. Set a given key either
-    /// always with a TTL or always without one, because a member that missed the expiring value can reintroduce an
-    /// earlier one. Do not use a TTL as a heartbeat: the owner's status reveals a failure sooner and at no extra cost.
+    /// With a `ttl`, the key expires on all members at the same time unless it is set again. An expiry counts as a
+    /// [removal](crate::KeysConfig::grace), so it does not uncover an earlier value. Do not use a TTL as a heartbeat:
+    /// the owner's status reveals a failure sooner and at no extra cost.
     ///
     /// # Errors
     ///

@@ -37,6 +37,7 @@ mod cluster;
 mod colliding_topics;
 mod fairness;
 mod hidden_difference;
+mod key_history;
 #[cfg(feature = "signed")]
 mod lost_welcome;
 mod payload;

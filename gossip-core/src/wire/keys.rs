@@ -7,7 +7,7 @@ use crate::NodeId;
 use crate::id::ShortId;
 
 /// The versions that one writer numbers: those of the keys that it owns in one generation, or those of the shared keys
-/// that it writes under one name. Or all versions of one shared key that was removed.
+/// that it writes under one name. Or all versions of one shared key that was removed or has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Sequence {
     pub(crate) is_shared: bool,
@@ -16,6 +16,17 @@ pub(crate) struct Sequence {
     /// The tag of the generation of an owner, or 0 for a name.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) generation_tag: u32,
+}
+
+/// What the versions of a [`Sequence`] are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SequenceKind {
+    /// The writes of one writer.
+    Writer,
+    /// The versions of a shared key up to its removal.
+    Removal,
+    /// The versions of a shared key before one that has expired.
+    Expiry,
 }
 
 impl Sequence {
@@ -28,8 +39,20 @@ impl Sequence {
         }
     }
 
-    pub(crate) fn is_removal(&self) -> bool {
-        self.is_shared && self.generation_tag != 0
+    /// Returns the sequence of an expired shared key, by a hash of the key.
+    pub(crate) fn of_expiry(hash: u64) -> Self {
+        // The tag is even, unlike that of a removal, and never 0, unlike that of a name.
+        Self { generation_tag: ((hash >> 32) as u32 & !1) | 2, ..Self::of_removal(hash) }
+    }
+
+    pub(crate) fn kind(&self) -> SequenceKind {
+        if !self.is_shared || self.generation_tag == 0 {
+            SequenceKind::Writer
+        } else if self.generation_tag & 1 == 1 {
+            SequenceKind::Removal
+        } else {
+            SequenceKind::Expiry
+        }
     }
 }
 

@@ -44,7 +44,7 @@ impl Store {
         let (slot, _) = self.expiring.pop(now).or_else(|| self.tombstones.pop(now))?;
         let name = self.key_name(slot);
         self.add_value_to_history(now, slot);
-        self.add_removal_to_history(now, slot);
+        self.add_end_to_history(now, slot);
         Some((name, self.remove(slot).is_some()))
     }
 
@@ -53,7 +53,7 @@ impl Store {
         if self.tombstones.len() >= self.limits.store.keys
             && let Some((slot, _)) = self.tombstones.pop(Instant::from_micros(u64::MAX))
         {
-            self.add_removal_to_history(now, slot);
+            self.add_end_to_history(now, slot);
             self.remove(slot);
         }
     }
@@ -66,18 +66,41 @@ impl Store {
         }
     }
 
-    /// Before a shared key's tombstone is dropped, marks all earlier versions of that key as seen. Skips a stamp that
-    /// is ahead of the clock, because it would cover future writes too.
-    fn add_removal_to_history(&mut self, now: Instant, slot: u32) {
-        let stored = self.records.slot(slot);
-        if stored.is_shared() && stored.is_deleted() && stored.stamp <= self.clock.reading(now) {
-            self.history.add_all(now, self.removal_sequence(stored.key()), stored.stamp);
+    /// Before the tombstone or expired value in a slot is dropped, marks the versions that it supersedes as seen.
+    fn add_end_to_history(&mut self, now: Instant, slot: u32) {
+        let record = self.record(slot, NOT_A_RUMOR, now);
+        if let Some((of, last)) = record.and_then(|record| self.superseded_by(now, &record)) {
+            self.history.add_all(now, of, last);
         }
     }
 
-    /// Returns the sequence of the versions of a shared key before its last removal.
-    pub(super) fn removal_sequence(&self, key: &[u8]) -> Sequence {
-        Sequence::of_removal(self.cluster.hash(key))
+    /// Returns the history entry that takes the place of a shared key's tombstone or expired value, if one is needed:
+    /// its sequence, and the last version that it covers.
+    pub(super) fn superseded_by(
+        &self,
+        now: Instant,
+        record: &KeyRecord<'_>,
+    ) -> Option<(Sequence, u64)> {
+        // A stamp that is ahead of the clock would cover future writes too.
+        if !record.writer.is_shared() || record.stamp > self.clock.reading(now) {
+            return None;
+        }
+        let [removal, expiry] = self.end_sequences(record.key);
+        let previous = record.stamp.saturating_sub(1);
+        if record.deleted {
+            // The tombstone of a zombie that an expiry has caused must not displace a real removal.
+            (!self.history.has(expiry, previous)).then_some((removal, record.stamp))
+        } else {
+            // The version itself is left to its writer's sequence. A node forgets it there if a restored key may have
+            // expired only because the wall clock is wrong.
+            (previous > 0).then_some((expiry, previous))
+        }
+    }
+
+    /// Returns the sequences of the versions of a shared key before its last removal, and before its last expiry.
+    pub(super) fn end_sequences(&self, key: &[u8]) -> [Sequence; 2] {
+        let hash = self.cluster.hash(key);
+        [Sequence::of_removal(hash), Sequence::of_expiry(hash)]
     }
 
     /// Returns whether a tombstone expires soon, or another one would have to be evicted for it.

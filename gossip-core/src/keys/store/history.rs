@@ -11,7 +11,8 @@
 //! them.
 //!
 //! Versions cannot show that a write from the other side of a long partition is older than a removal. The most recent
-//! removals of shared keys therefore have an entry each, which counts all earlier versions of the key as seen.
+//! removals of shared keys therefore have an entry each, which counts all earlier versions of the key as seen. So do
+//! the most recent expiries.
 //!
 //! # Limits
 //!
@@ -19,11 +20,14 @@
 //! - Beyond 2 × `keys.max` gaps, the writers with the most gaps lose their oldest versions. The last `keys.max` / 8
 //!   versions that were removed or expired on this node are exempt.
 //! - It keeps the `keys.max` / 8 removals with the greatest stamps.
+//! - It keeps as many expiries, in addition to all other entries. Keys can expire at any rate, and evict nothing else.
 //!
 //! # Digest
 //!
 //! The digest is the sum, modulo 2^64, over all shared writers of `h(name u32, greatest version u64, first missing
 //! version u64 or 0)` plus the number of gaps after the first. A mismatch only makes a response longer.
+//!
+//! Expiries have a digest of their own, because 0.1.4 keeps none.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -36,11 +40,13 @@ use crate::util::hash::HashKey;
 use crate::util::oldest::nth_time;
 use crate::util::sorted_map::SortedMap;
 use crate::wire::Reader;
-use crate::wire::keys::{HistoryPosition, Sequence};
+use crate::wire::keys::{HistoryPosition, Sequence, SequenceKind};
 
 /// How much of a sequence a page contains.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Extent {
+    /// Nothing of this sequence, or of any later one.
+    End,
     Nothing,
     UpToFirstGap,
     All,
@@ -74,33 +80,44 @@ struct Totals {
     gaps: usize,
     /// Number of entries that stand for a removal.
     removals: usize,
-    /// Sum of the hashes.
+    /// Number of entries that stand for an expiry.
+    expiries: usize,
+    /// Sum of the hashes, except for those of expiries.
     digest: u64,
+    /// Sum of the hashes of expiries.
+    expiry_digest: u64,
     cluster: HashKey,
 }
 
 impl Totals {
     fn add(&mut self, of: Sequence, seen: &Seen) {
         self.gaps += seen.gaps();
-        self.removals += usize::from(of.is_removal());
-        if of.is_shared {
+        self.removals += usize::from(of.kind() == SequenceKind::Removal);
+        if of.kind() == SequenceKind::Expiry {
+            self.expiries += 1;
+            self.expiry_digest = self.expiry_digest.wrapping_add(hash(self.cluster, of, seen));
+        } else if of.is_shared {
             self.digest = self.digest.wrapping_add(hash(self.cluster, of, seen));
         }
     }
 
     fn remove(&mut self, of: Sequence, seen: &Seen) {
         self.gaps -= seen.gaps();
-        self.removals -= usize::from(of.is_removal());
-        if of.is_shared {
+        self.removals -= usize::from(of.kind() == SequenceKind::Removal);
+        if of.kind() == SequenceKind::Expiry {
+            self.expiries -= 1;
+            self.expiry_digest = self.expiry_digest.wrapping_sub(hash(self.cluster, of, seen));
+        } else if of.is_shared {
             self.digest = self.digest.wrapping_sub(hash(self.cluster, of, seen));
         }
     }
 }
 
 impl History {
-    /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
+    /// Creates an empty history of at most `capacity` sequences besides expiries, and twice as many missing ranges.
     pub(crate) fn new(cluster: HashKey, capacity: usize) -> Self {
-        let totals = Totals { gaps: 0, removals: 0, digest: 0, cluster };
+        let totals =
+            Totals { gaps: 0, removals: 0, expiries: 0, digest: 0, expiry_digest: 0, cluster };
         Self { entries: SortedMap::default(), totals, recently_deleted: VecDeque::new(), capacity }
     }
 
@@ -111,6 +128,11 @@ impl History {
     /// Returns a hash of the shared keys' history. Different histories can temporarily have the same digest.
     pub(crate) fn digest(&self) -> u64 {
         self.totals.digest
+    }
+
+    /// Returns a hash of the expiries, which [`digest`](Self::digest) omits.
+    pub(crate) fn expiry_digest(&self) -> u64 {
+        self.totals.expiry_digest
     }
 
     /// Returns the number of missing ranges.
@@ -175,8 +197,8 @@ impl History {
             entry.advanced_at = now;
         }
         self.totals.add(of, &entry.seen);
-        if self.totals.removals > self.capacity.div_ceil(8) {
-            self.evict_earliest_removals();
+        if self.totals.removals.max(self.totals.expiries) > self.capacity.div_ceil(8) {
+            self.evict_earliest(of.kind());
         }
         if self.totals.gaps > 2 * self.capacity {
             self.shed_gaps();
@@ -214,7 +236,8 @@ impl History {
 
     /// Adds an empty sequence, and evicts idle ones if the history is full.
     fn insert_sequence(&mut self, now: Instant, of: Sequence) {
-        if self.entries.len() >= self.capacity {
+        let is_full = self.entries.len() - self.totals.expiries >= self.capacity;
+        if is_full && of.kind() != SequenceKind::Expiry {
             self.evict_idle_sequences();
         }
         let seen = Seen::default();
@@ -222,29 +245,30 @@ impl History {
         self.entries.insert(of, Entry { seen, advanced_at: now });
     }
 
-    /// Drops the eighth of the removals with the smallest stamps, which are the same on all nodes.
-    fn evict_earliest_removals(&mut self) {
-        let removals = || self.entries.iter().filter(|(of, _)| of.is_removal());
+    /// Drops the eighth of the removals, or of the expiries, with the smallest stamps. They are the same on all nodes.
+    fn evict_earliest(&mut self, kind: SequenceKind) {
+        let candidates = || self.entries.iter().filter(|(of, _)| of.kind() == kind);
         // Only the order matters, so stamps can pose as instants for `nth_time`.
         let time = |entry: &Entry| Instant::from_micros(entry.seen.last());
-        let times: Vec<_> = removals().map(|(_, entry)| time(entry)).collect();
+        let times: Vec<_> = candidates().map(|(_, entry)| time(entry)).collect();
         let last = nth_time(&times, times.len() / 8);
-        let earliest = removals().filter(|(_, entry)| time(entry) <= last);
+        let earliest = candidates().filter(|(_, entry)| time(entry) <= last);
         let earliest: Vec<Sequence> = earliest.map(|(of, _)| *of).collect();
         for sequence in earliest {
             self.forget(sequence);
         }
     }
 
-    /// Evicts the eighth of the sequences that have been idle longest.
+    /// Evicts the eighth of the sequences that have been idle longest, except for expiries.
     fn evict_idle_sequences(&mut self) {
-        let times: Vec<_> = self.entries.iter().map(|(_, entry)| entry.advanced_at).collect();
+        let candidates = || self.entries.iter().filter(|(of, _)| of.kind() != SequenceKind::Expiry);
+        let times: Vec<_> = candidates().map(|(_, entry)| entry.advanced_at).collect();
         let count = times.len() / 8 + 1;
         let cutoff = nth_time(&times, count - 1);
         // Many sequences can tie at the cutoff, so evict only as many of them as needed.
         let mut ties_left = count - times.iter().filter(|time| **time < cutoff).count();
         let mut oldest = Vec::with_capacity(count);
-        for &(of, ref entry) in self.entries.iter() {
+        for &(of, ref entry) in candidates() {
             let is_tie = entry.advanced_at == cutoff;
             if entry.advanced_at < cutoff || (is_tie && ties_left > 0) {
                 ties_left -= usize::from(is_tie);
@@ -273,6 +297,7 @@ impl History {
                 return Some(HistoryPosition { of, version: first });
             }
             let first_omitted_gap = match extent_of(&of, entry.advanced_at, entry.seen.gaps()) {
+                Extent::End => break,
                 Extent::Nothing => continue,
                 Extent::UpToFirstGap => entry.seen.missing_from(first).next(),
                 Extent::All => None,
@@ -506,6 +531,21 @@ mod tests {
         (1..10_000).for_each(|key| history.add_all(NOW, removal(key), version(key as u16)));
         assert!(history.has(sequence(2), version(1)) && history.len() <= 1 + 125);
         assert!((9_900..10_000).all(|key| history.has(removal(key), 1)));
+    }
+
+    #[test]
+    fn expiries_evict_only_earlier_expiries() {
+        let mut history = History::new(HashKey::new(1, 2), 16);
+        for tag in 0..15 {
+            history.add(NOW, writer(tag), 1);
+        }
+        history.add_all(NOW, Sequence::of_removal(1), 1);
+        let digest = history.digest();
+        for key in 1..1_000 {
+            history.add_all(NOW, Sequence::of_expiry(key), version(key as u16));
+        }
+        assert_eq!((history.len(), history.digest()), (16 + 2, digest));
+        assert!([998, 999].iter().all(|&key| history.has(Sequence::of_expiry(key), 1)));
     }
 
     #[test]

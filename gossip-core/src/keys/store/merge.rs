@@ -142,11 +142,11 @@ impl Store {
         !is_stored && self.has_seen(record)
     }
 
-    /// Returns whether this node has seen a version, or a later removal of its key.
+    /// Returns whether this node has seen a version, or a later removal or expiry of its key.
     pub(crate) fn has_seen(&self, record: &KeyRecord<'_>) -> bool {
         let has = |of| self.history.has(of, record.stamp);
         has(record.writer.sequence())
-            || (record.writer.is_shared() && has(self.removal_sequence(record.key)))
+            || (record.writer.is_shared() && self.end_sequences(record.key).into_iter().any(has))
     }
 
     fn merge_zombie(
@@ -213,7 +213,8 @@ impl Store {
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let slot = self.find(writer_id, record.key);
-        let merge = if slot.is_none() && self.has_expired(record) {
+        let is_expired = slot.is_none() && self.has_expired(record);
+        let merge = if is_expired {
             KeyMerge::Refused(Refusal::Expired)
         } else {
             let evicted = match self.make_room(now, slot, writer_id, record) {
@@ -228,6 +229,9 @@ impl Store {
         // A record without its value has no signature, so it must not enter the history.
         if record.has_value() {
             self.history.add(now, record.writer, record.stamp);
+            if is_expired && let Some((of, last)) = self.superseded_by(now, record) {
+                self.history.add_all(now, of, last);
+            }
         }
         merge
     }

@@ -6,7 +6,8 @@
 //!
 //! A key's record is an element of a join-semilattice, like a member's. A tombstone spreads a removal and expires after
 //! `keys.grace`. After that, the [`history`] keeps the key from coming back. A node that receives a nearly expired
-//! tombstone treats it as younger, so that there is time to forward it.
+//! tombstone treats it as younger, so that there is time to forward it. An expired value leaves no tombstone, and
+//! enters the history at once.
 //!
 //! [`merge`] decides whether a received record wins, and [`write`](mod@write) creates this node's records. Both store
 //! them through `put`, which maintains the Merkle trie, the prefix [`index`], the keys by [`writers`], the [`usage`]

@@ -498,3 +498,55 @@ fn growing_shared_key_counts_towards_its_creators_quota() {
         (Ok(()), Err(Refusal::Quota))
     );
 }
+
+/// Returns a write of the shared key `a` that another node made, with a TTL of a minute.
+fn remote_write(name: u32, stamp: u64) -> KeyRecord<'static> {
+    KeyRecord {
+        round: NOT_A_RUMOR,
+        age: 0,
+        writer: KeyWriter::Shared { short: ShortId(name), counts: false },
+        stamp,
+        deleted: false,
+        ttl: Some(60_000),
+        extra_ttl: ExtraTtl(0),
+        key: b"a",
+        value: Value::Whole(&[]),
+    }
+}
+
+fn merge_shared(store: &mut Store, record: &KeyRecord<'_>) -> KeyMerge {
+    store.merge(NOW, WriterId::Shared(record.writer.short()), record)
+}
+
+#[test]
+fn record_that_arrives_expired_supersedes_earlier_writes() {
+    let value = KeyRecord { age: u32::MAX, ..remote_write(1, 20) };
+    let tombstone = KeyRecord { deleted: true, ttl: None, ..value };
+    for expired in [value, tombstone] {
+        let mut store = store(&Config::lan());
+        assert_eq!(merge_shared(&mut store, &expired), KeyMerge::Refused(Refusal::Expired));
+        assert_eq!(merge_shared(&mut store, &remote_write(2, 19)), KeyMerge::Zombie);
+        assert!(matches!(merge_shared(&mut store, &remote_write(2, 21)), KeyMerge::Changed(_)));
+    }
+}
+
+#[test]
+fn key_that_a_wrong_clock_has_expired_is_accepted_again() {
+    let mut store = store(&Config::lan());
+    let saved = remote_write(1, 20);
+    merge_shared(&mut store, &KeyRecord { age: u32::MAX, ..saved });
+    store.forget_version(NOW, &saved);
+    assert!(matches!(merge_shared(&mut store, &saved), KeyMerge::Changed(_)));
+}
+
+#[test]
+fn zombies_of_an_expired_key_add_no_removal() {
+    for zombie in [remote_write(2, 10), remote_write(1, 20)] {
+        let mut store = store(&Config::lan());
+        merge_shared(&mut store, &KeyRecord { age: u32::MAX, ..remote_write(1, 20) });
+        store.delete_zombie(NOW, WriterId::Shared(zombie.writer.short()), &zombie);
+        store.expire(store.next_expiry().unwrap()).unwrap();
+        let [removal, expiry] = store.end_sequences(b"a");
+        assert!(store.history.knows(expiry) && !store.history.knows(removal));
+    }
+}

@@ -11,9 +11,9 @@
 //! completed a [sweep](super::sweep) of that peer that began at least `detector.probe_timeout` later. Sweep
 //! replies have no nonce, so the ack that starts the sweep must be a datagram, which follows all older replies.
 //!
-//! A response omits the shared keys if the history digests are equal. It includes a live owner only if that owner wrote
-//! in the last 10 s, and only up to the first gap. If the fingerprints differ, any recent writer with more than 64 gaps
-//! is cut in the same way.
+//! A response omits the shared writers and removals if the history digests are equal, and the expiries unless the
+//! request has a different digest of them. It includes a live owner only if that owner wrote in the last 10 s, and only
+//! up to the first gap. If the fingerprints differ, any recent writer with more than 64 gaps is cut in the same way.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

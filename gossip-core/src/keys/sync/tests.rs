@@ -34,7 +34,7 @@ fn fetching_history(config: Config) -> (World, Synchronizer) {
 }
 
 fn page(place: Option<HistoryPosition>, extracts: &[u8]) -> HistoryPage<'_> {
-    HistoryPage { keys: 0, digest: 0, is_answer: true, place, extracts }
+    HistoryPage { keys: 0, digest: 0, is_answer: true, place, extracts, expiry_digest: None }
 }
 
 /// Iterates breadth-first over digests in which all children differ from those of an empty store.

@@ -859,6 +859,7 @@ fn every_message<'a>(
             place: flag
                 .then_some(HistoryPosition { of: shared.writer.sequence(), version: sequence }),
             extracts: bytes,
+            expiry_digest: (!flag).then_some(sequence.to_le_bytes()),
         })),
         Message::Store(KeysMessage::Clock(WallClock {
             millis: u64::from(nonce),

@@ -16,6 +16,8 @@ pub(crate) enum KeysDraft {
     Page {
         from: HistoryPosition,
         has_same_history: bool,
+        /// Whether the receiver keeps expiries, and has other ones than this node.
+        needs_expiries: bool,
         has_same_keys: bool,
     },
     /// The wall clock of this node, and whether it asks for that of the receiver.

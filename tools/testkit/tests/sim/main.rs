@@ -16,6 +16,7 @@ mod congestion;
 mod convergence;
 mod crash;
 mod deliveries;
+mod expiry;
 mod false_deaths;
 mod faults;
 mod flapping;

@@ -88,7 +88,14 @@ fn vector_key_history() {
     let place = history.write(HistoryPosition::FIRST, |_, _, _| Extent::All, 1_000, &mut extracts);
     let keys = 0xe8e7_e6e5_e4e3_e2e1;
     let digest = 0xd8d7_d6d5_d4d3_d2d1;
-    let page = HistoryPage { keys, digest, is_answer: true, place, extracts: &extracts };
+    let page = HistoryPage {
+        keys,
+        digest,
+        is_answer: true,
+        place,
+        extracts: &extracts,
+        expiry_digest: None,
+    };
     check_put(vector, HISTORY, &page, Message::Store(KeysMessage::History(page)));
 }
 
