@@ -141,8 +141,8 @@ pub struct KeysConfig {
     pub max: u32,
     /// The maximum total size of all keys and values in the cluster, in bytes. Range: 0 to 2^40. Presets: 2^28.
     pub max_bytes: usize,
-    /// The maximum number of keys that one member may own, and separately the number of shared keys that it may create.
-    /// The keys that announce its [leases](crate::lease::Leases::holder) may take a third more.
+    /// The maximum number of keys that one member may own. Shared keys do not count. The keys that announce its
+    /// [leases](crate::lease::Leases::holder) may take a third more.
     ///
     /// Range: 1 to 2^20. Presets: 2^10.
     pub max_per_member: u32,

@@ -102,7 +102,7 @@ pub enum CommandError {
     /// [`Keys::exceeded_limit`](crate::Keys::exceeded_limit) returns the specific limit.
     #[error(
         "key limit reached: `keys.max_per_member` (default 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
-         this member, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster"
+         node-owned keys, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster"
     )]
     StoreFull,
     /// The query has ended, or this node has already responded to it.

@@ -4,9 +4,9 @@ use axum::Json;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use gossip_tokio::CommandError;
 use gossip_tokio::keys::KeyLimit;
 use gossip_tokio::seal::SealError;
-use gossip_tokio::{CommandError, Scope};
 
 use crate::api_types::Failure;
 use crate::state::Agent;
@@ -48,12 +48,7 @@ impl ApiError {
         let max_value = agent.gossip.read(|node| node.config().keys.max_value);
         match (error, limit) {
             (CommandError::StoreFull, Some(limit)) => {
-                let advice = match limit.scope {
-                    Some(Scope::Shared) => {
-                        "remove some keys, raise the limit on all agents, or write this one through another agent"
-                    }
-                    _ => "remove some keys, or raise the limit on all agents",
-                };
+                let advice = "remove some keys, or raise the limit on all agents";
                 Self::new(StatusCode::INSUFFICIENT_STORAGE, format!("{limit}: {advice}"))
             }
             (CommandError::TooLarge { limit }, _) if limit == max_value => {

@@ -154,8 +154,8 @@ pub(crate) enum Command {
     /// by its owner, and disappears when that agent leaves or restarts. The keys of a dead owner remain until the
     /// member is forgotten.
     ///
-    /// Each agent can hold 1,024 node-owned keys and create 1,024 shared keys, subject to a 4 MiB limit per member. The
-    /// whole store is limited to 256 MiB. The --keys-* flags of `gossip agent` change these limits.
+    /// Each agent can own 1,024 keys, of 4 MiB in total. The whole store is limited to 131,072 keys and 256 MiB. The
+    /// --keys-* flags of `gossip agent` change these limits.
     #[command(subcommand, after_long_help = after_help::KV)]
     Kv(Kv),
     /// Publish a message to all subscribers of a topic

@@ -21,11 +21,11 @@ fn key_limit_applies_until_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "keys-max-per-member = 1");
     let agent = Agent::start("first", &["--config", &file]);
-    assert_eq!(agent.run(&["kv", "set", "a", "1"]).0, 0);
+    assert_eq!(agent.run(&["kv", "set", "a", "1", "--own"]).0, 0);
     write_settings(dir.path(), "keys-max-per-member = 2");
     let (_, text) = agent.run(&["reload"]);
     assert!(text.contains("`keys-max-per-member` needs a restart"), "{text}");
-    let (_, text) = agent.run(&["kv", "set", "b", "1"]);
+    let (_, text) = agent.run(&["kv", "set", "b", "1", "--own"]);
     assert!(text.contains("key limit reached"), "{text}");
 }
 

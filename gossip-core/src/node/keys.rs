@@ -137,7 +137,7 @@ impl<'a, A: Address> Keys<'a, A> {
             let (store, run) = dry_run.as_mut().ok_or(refused(CommandError::NotAttached, None))?;
             ensure_writable(&self.0.membership, key, value)
                 .map_err(|error| refused(error, None))?;
-            if let Some(limit) = store.try_shared(run, key, value.len()) {
+            if let Some(limit) = store.try_write(run, Scope::Shared, key, value.len()) {
                 return Err(refused(CommandError::StoreFull, Some(limit)));
             }
         }
@@ -299,8 +299,8 @@ impl<A: Address> Node<A> {
     ///   fit in a datagram.
     /// - [`CommandError::KeyReserved`] if the key is reserved for internal use.
     /// - [`CommandError::TooLarge`] if the value exceeds the [size limit](crate::KeysConfig::max_value).
-    /// - [`CommandError::StoreFull`] if the store or this member's quota is full. [`Keys::exceeded_limit`] returns the
-    ///   specific limit.
+    /// - [`CommandError::StoreFull`] if the store is full, or this member's quota of node-owned keys is used up.
+    ///   [`Keys::exceeded_limit`] returns the specific limit.
     /// - [`CommandError::KeyFrozen`] if the shared key has a forged timestamp that no write can exceed.
     /// - [`CommandError::Stopped`] if this node has stopped.
     #[doc(alias = "ttl")]
@@ -501,8 +501,8 @@ mod tests {
             "key limit reached: this member owns 1,024 keys (`keys.max_per_member`)"
         );
         assert_eq!(
-            refusal(Scope::Shared, 0, |config| config.keys.max_per_member = 1),
-            "key limit reached: this member has created 1 shared key (`keys.max_per_member`)"
+            refusal(Scope::Own, 0, |config| config.keys.max_per_member = 1),
+            "key limit reached: this member owns 1 key (`keys.max_per_member`)"
         );
         assert_eq!(
             refusal(Scope::Own, 500_000, |_| ()),

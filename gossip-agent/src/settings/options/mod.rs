@@ -186,9 +186,7 @@ pub(crate) struct AgentOptions {
     /// Maximum total size of all keys and values in the cluster, 0 to 2^40 [default: 268435456]
     #[arg(long, env = "GOSSIP_KEYS_MAX_BYTES", value_name = "BYTES")]
     pub(crate) keys_max_bytes: Option<usize>,
-    /// Maximum number of keys that one member owns, and of shared keys that it creates, 1 to 1048576 [default: 1024]
-    ///
-    /// The count of shared keys starts again at a restart.
+    /// Maximum number of keys that one member owns, 1 to 1048576 [default: 1024]
     #[arg(long, env = "GOSSIP_KEYS_MAX_PER_MEMBER", value_name = "KEYS")]
     pub(crate) keys_max_per_member: Option<usize>,
     /// Maximum total size of the keys and values that --keys-max-per-member counts, 1024 to 2^40 [default: 4194304]

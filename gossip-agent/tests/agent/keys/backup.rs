@@ -54,14 +54,13 @@ fn ten_thousand_keys_are_restored_into_a_new_cluster() {
         key
     };
     let expected: Vec<_> = (0..10_000).map(numbered).collect();
-    let limit = "--keys-max-per-member=10000";
-    let old = Agent::start("old", &[limit]);
+    let old = Agent::start("old", &[]);
     assert_eq!(import(&old, file_of(&expected)).0, 0);
     let path = old.dir.path().join("export.json");
     assert_eq!(kv(&old, &["export", path.to_str().unwrap()]), ["keys exported: 10000\n", ""]);
 
-    let first = Agent::start("first", &[limit]);
-    let second = Agent::start("second", &[limit, "--join", &first.address()]);
+    let first = Agent::start("first", &[]);
+    let second = Agent::start("second", &["--join", &first.address()]);
     assert_eq!(second.run(&["wait"]).0, 0);
     let [result, progress] = kv(&first, &["import", path.to_str().unwrap()]);
     assert_eq!(result, "keys imported: 10000\n");
@@ -71,7 +70,7 @@ fn ten_thousand_keys_are_restored_into_a_new_cluster() {
     for (restored, expected) in restored.iter().zip(&expected) {
         assert_eq!(restored, expected);
     }
-    let newcomer = Agent::start("newcomer", &[limit, "--join", &first.address()]);
+    let newcomer = Agent::start("newcomer", &["--join", &first.address()]);
     assert_eq!(newcomer.run(&["wait"]).0, 0);
     for agent in [first, second, newcomer] {
         assert_eq!(agent.metric("gossip_dropped_events_total"), 0, "a burst of keys is no loss");
@@ -169,12 +168,9 @@ fn invalid_file_changes_nothing() {
 #[test]
 fn import_beyond_a_limit_changes_nothing() {
     let value = "x".repeat(399);
-    for (limit, setting) in [
-        ("--keys-max=2", "`keys.max`"),
-        ("--keys-max-bytes=1199", "`keys.max_bytes`"),
-        ("--keys-max-per-member=2", "`keys.max_per_member`"),
-        ("--keys-max-bytes-per-member=1199", "`keys.max_bytes_per_member`"),
-    ] {
+    for (limit, setting) in
+        [("--keys-max=2", "`keys.max`"), ("--keys-max-bytes=1199", "`keys.max_bytes`")]
+    {
         let agent = Agent::start("first", &[limit]);
         kv(&agent, &["set", "z", &value]);
         let (status, text) = import(&agent, file_of(&[entry("a", &value), entry("b", &value)]));
@@ -185,7 +181,7 @@ fn import_beyond_a_limit_changes_nothing() {
 
 #[test]
 fn import_needs_room_only_for_its_result() {
-    let agent = Agent::start("first", &["--keys-max-per-member=3", "--keys-max-bytes=1000"]);
+    let agent = Agent::start("first", &["--keys-max=3", "--keys-max-bytes=1000"]);
     kv(&agent, &["set", "removed", "1"]);
     kv(&agent, &["rm", "removed"]);
     kv(&agent, &["set", "kept", "1"]);

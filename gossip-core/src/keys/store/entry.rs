@@ -14,11 +14,9 @@ use crate::signed::Signature;
 const SHARED: u32 = 1 << 31;
 const DELETED: u32 = 1 << 30;
 const SIGNED: u32 = 1 << 29;
-/// Set if this node created the shared key. It is not part of the record.
-const CREATED: u32 = 1 << 28;
 
 /// The flags share a word with the writer's index, which is small because a store has at most 2^24 keys.
-const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED;
+const FLAGS: u32 = SHARED | DELETED | SIGNED;
 
 /// A key with its value, or a tombstone. The layout is packed, because a store can hold millions.
 #[derive(Clone, Debug)]
@@ -55,7 +53,7 @@ impl StoredKey {
         self.stamp = record.stamp;
         self.writer &= !(DELETED | SIGNED);
         if record.deleted {
-            self.writer = (self.writer & !CREATED) | DELETED;
+            self.writer |= DELETED;
         }
     }
 
@@ -100,14 +98,6 @@ impl StoredKey {
     /// Returns what the key counts towards the quotas. A tombstone counts nothing.
     pub(super) fn usage(&self) -> Usage {
         if self.is_set() { Usage { keys: 1, bytes: self.len() } } else { Usage::default() }
-    }
-
-    pub(super) fn is_created(&self) -> bool {
-        self.writer & CREATED != 0
-    }
-
-    pub(super) fn set_created(&mut self) {
-        self.writer |= CREATED;
     }
 
     pub(crate) fn is_shared(&self) -> bool {

@@ -17,7 +17,7 @@ pub struct KeyLimit {
     pub setting: &'static str,
     /// The configured limit, in keys or bytes.
     pub value: usize,
-    /// The scope in which this member has used up its quota, or `None` for a cluster-wide limit.
+    /// [`Scope::Own`] if this member has used up its quota, or `None` for a cluster-wide limit.
     pub scope: Option<Scope>,
     counts_bytes: bool,
 }
@@ -27,12 +27,8 @@ impl Display for KeyLimit {
         let (subject, unit) = match (self.scope, self.counts_bytes) {
             (None, false) => ("the cluster has its maximum of", "key"),
             (None, true) => ("the keys of the cluster would exceed", "byte"),
-            (Some(Scope::Own), false) => ("this member owns", "key"),
-            (Some(Scope::Own), true) => ("the keys that this member owns would exceed", "byte"),
-            (Some(Scope::Shared), false) => ("this member has created", "shared key"),
-            (Some(Scope::Shared), true) => {
-                ("the shared keys that this member created would exceed", "byte")
-            }
+            (Some(_), false) => ("this member owns", "key"),
+            (Some(_), true) => ("the keys that this member owns would exceed", "byte"),
         };
         let value = Thousands(self.value);
         let plural = if self.value == 1 { "" } else { "s" };
@@ -68,73 +64,47 @@ impl Display for Thousands {
 
 /// The usage that earlier writes of a dry run would have led to.
 #[derive(Clone, Copy)]
-pub(crate) struct DryRun {
-    /// The usage of the whole store.
-    total: Usage,
-    /// The usage of the shared keys that this member has created.
-    created: Usage,
-}
+pub(crate) struct DryRun(Usage);
 
 impl Store {
     /// Returns the limit for which [`set`](Self::set) refuses a key with a value of this length.
     pub(crate) fn exceeded_limit(&self, scope: Scope, key: &[u8], len: usize) -> Option<KeyLimit> {
-        let slot = self.find(self.writer_id(scope), key);
-        let after = Usage { keys: 1, bytes: key.len() + len };
-        self.limit_at(
-            self.usage,
-            self.quota_usage(scope, slot),
-            scope,
-            key,
-            self.usage_at(slot),
-            after,
-        )
+        self.try_write(&mut self.dry_run(), scope, key, len)
     }
 
     pub(crate) fn dry_run(&self) -> DryRun {
-        DryRun { total: self.usage, created: self.created }
+        DryRun(self.usage)
     }
 
-    /// Adds a shared key that the dry run has not written yet. Returns the limit that would refuse it.
-    pub(crate) fn try_shared(&self, run: &mut DryRun, key: &[u8], len: usize) -> Option<KeyLimit> {
-        let slot = self.find(self.writer_id(Scope::Shared), key);
-        let before = self.usage_at(slot);
-        let after = Usage { keys: 1, bytes: key.len() + len };
-        let created = self.quota_usage(Scope::Shared, slot).and(Some(run.created));
-        let limit = self.limit_at(run.total, created, Scope::Shared, key, before, after);
-        run.total = run.total - before + after;
-        if created.is_some() {
-            run.created = run.created - before + after;
-        }
-        limit
-    }
-
-    /// Returns the limit that a key exceeds by growing from `before` to `after`, given the usage of the store and of
-    /// the quota that it counts towards.
-    fn limit_at(
+    /// Adds a key that the dry run has not written yet. Returns the limit that would refuse it.
+    pub(crate) fn try_write(
         &self,
-        total: Usage,
-        of_member: Option<Usage>,
+        run: &mut DryRun,
         scope: Scope,
         key: &[u8],
-        before: Usage,
-        after: Usage,
+        len: usize,
     ) -> Option<KeyLimit> {
+        let before = self.usage_at(self.find(self.writer_id(scope), key));
+        let after = Usage { keys: 1, bytes: key.len() + len };
+        run.0 = run.0 - before + after;
         if after.fits(before) {
             return None;
         }
         let check = |used: Usage, limit: Usage, configured: Usage, scope, [keys, bytes]: [_; 2]| {
-            let used = used - before + after;
             let counts_bytes = used.keys <= limit.keys;
             let setting = if counts_bytes { bytes } else { keys };
             let value = if counts_bytes { configured.bytes } else { configured.keys };
             (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
         };
         let Limits { store, owner } = self.limits;
-        if let Some(limit) = check(total, store, store, None, ["keys.max", "keys.max_bytes"]) {
+        if let Some(limit) = check(run.0, store, store, None, ["keys.max", "keys.max_bytes"]) {
             return Some(limit);
         }
+        if scope == Scope::Shared {
+            return None;
+        }
         let settings = ["keys.max_per_member", "keys.max_bytes_per_member"];
-        check(of_member?, self.quota(scope, key), owner, Some(scope), settings)
+        check(self.own_usage() - before + after, self.quota(key), owner, Some(scope), settings)
     }
 }
 
@@ -163,8 +133,6 @@ mod tests {
         let mut config = Config::lan();
         config.keys.max = 9;
         config.keys.max_bytes = 2_000;
-        config.keys.max_per_member = 6;
-        config.keys.max_bytes_per_member = 1_300;
         config.keys.max_value = 400;
         let mut settings = Vec::new();
         for seed in 0..=255 {
@@ -193,6 +161,6 @@ mod tests {
         }
         settings.sort_unstable();
         settings.dedup();
-        assert_eq!(settings.len(), 4, "each limit must occur: {settings:?}");
+        assert_eq!(settings.len(), 2, "each limit must occur: {settings:?}");
     }
 }

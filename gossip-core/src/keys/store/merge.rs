@@ -374,9 +374,6 @@ impl Store {
         let stored = self.records.slot(slot);
         self.bytes += stored.len();
         self.usage += stored.usage();
-        if stored.is_created() {
-            self.created += stored.usage();
-        }
         if self.is_own_holder_key(stored) {
             self.holder_keys += stored.usage();
         }
@@ -390,9 +387,6 @@ impl Store {
         let stored = self.records.slot(slot);
         self.bytes -= stored.len();
         self.usage -= stored.usage();
-        if stored.is_created() {
-            self.created -= stored.usage();
-        }
         if self.is_own_holder_key(stored) {
             self.holder_keys -= stored.usage();
         }

@@ -130,8 +130,6 @@ pub(crate) struct Store {
     pub(crate) shared_fingerprint: u64,
     /// The number and bytes of all keys, without tombstones.
     usage: Usage,
-    /// The number and bytes of the shared keys that this node created.
-    created: Usage,
     /// The number and bytes of the keys in which this node announces its leases.
     holder_keys: Usage,
     /// The limits for local writes.
@@ -171,7 +169,6 @@ impl Store {
             bytes: 0,
             shared_fingerprint: 0,
             usage: Usage::default(),
-            created: Usage::default(),
             holder_keys: Usage::default(),
             limits,
             replica_limits: limits.with_headroom(),

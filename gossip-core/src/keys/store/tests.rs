@@ -486,8 +486,8 @@ fn reordered_writes_of_minor_version_0_are_all_accepted() {
 }
 
 #[test]
-fn growing_shared_key_counts_towards_its_creators_quota() {
-    let config = Config::lan().with(|config| config.keys.max_bytes_per_member = 8 << 10);
+fn growing_shared_key_counts_towards_the_byte_limit() {
+    let config = Config::lan().with(|config| config.keys.max_bytes = 8 << 10);
     let mut store = store(&config);
     let set = |store: &mut Store, key: &[u8], len: usize| {
         store.set(NOW, Scope::Shared, key, &vec![7; len], None).map(|_| ())

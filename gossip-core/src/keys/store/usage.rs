@@ -76,7 +76,7 @@ impl SubAssign for Usage {
 pub(super) struct Limits {
     /// The limit for all keys together.
     pub(super) store: Usage,
-    /// The quota for the keys that one member owns, and separately for the shared keys that it created.
+    /// The quota for the keys that one member owns.
     pub(super) owner: Usage,
 }
 

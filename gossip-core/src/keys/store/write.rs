@@ -80,17 +80,7 @@ impl Store {
         if !is_reserved(key) && !self.has_room(scope, key, slot, usage) {
             return Err(Refusal::Quota);
         }
-        let is_new = slot.is_none_or(|slot| self.records.slot(slot).is_deleted());
-        let change = self.write(now, scope, key, Some(value), ttl)?;
-        if is_new
-            && scope == Scope::Shared
-            && let Some(change) = &change
-        {
-            let stored = self.records.slot_mut(change.slot);
-            stored.set_created();
-            self.created += stored.usage();
-        }
-        Ok(change)
+        self.write(now, scope, key, Some(value), ttl)
     }
 
     /// Returns whether a local write that replaces the record in `slot` is within the limits.
@@ -102,15 +92,12 @@ impl Store {
         }
         let fits = |used: Usage, limit| (used - before + after).fits(limit);
         fits(self.usage, self.limits.store)
-            && self.quota_usage(scope, slot).is_none_or(|used| fits(used, self.quota(scope, key)))
+            && (scope == Scope::Shared || fits(self.own_usage(), self.quota(key)))
     }
 
-    /// Returns the per-member quota for a write. Holder keys extend it, so they do not compete with the application.
-    pub(super) fn quota(&self, scope: Scope, key: &[u8]) -> Usage {
+    /// Returns the quota for a node-owned key. Holder keys extend it, so they do not compete with the application.
+    pub(super) fn quota(&self, key: &[u8]) -> Usage {
         let quota = self.limits.owner;
-        if scope == Scope::Shared {
-            return quota;
-        }
         // Peers accept twice the quota. The rest of that headroom is for reserved keys and delayed removals.
         let mut extra = Usage { keys: quota.keys / 3, bytes: quota.bytes / 3 };
         if !key.starts_with(HOLDER_PREFIX) {
@@ -120,16 +107,9 @@ impl Store {
         quota + extra
     }
 
-    /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for
-    /// the member that created it, so overwriting another member's key returns `None`.
-    pub(super) fn quota_usage(&self, scope: Scope, slot: Option<u32>) -> Option<Usage> {
-        if scope == Scope::Own {
-            return Some(self.writers.usage(self.writer_id(scope)));
-        }
-        match slot.map(|slot| self.records.slot(slot)) {
-            Some(stored) if stored.is_set() && !stored.is_created() => None,
-            _ => Some(self.created),
-        }
+    /// Returns the usage of the keys that this node owns.
+    pub(super) fn own_usage(&self) -> Usage {
+        self.writers.usage(self.writer_id(Scope::Own))
     }
 
     /// Removes a key. Returns `None` if there is no such key.

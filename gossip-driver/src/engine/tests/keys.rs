@@ -5,7 +5,11 @@ use crate::testing::logged::capture_warnings;
 
 #[test]
 fn each_limit_is_logged_once_until_refusals_pause() {
-    let nodes = cluster(1, &Config::lan().with(|config| config.keys.max_per_member = 2));
+    let config = Config::lan().with(|config| {
+        config.keys.max_per_member = 2;
+        config.keys.max = 4;
+    });
+    let nodes = cluster(1, &config);
     let lines_of = |scope| {
         let set = |key: &&str| gossip(&nodes, 0).keys().set(scope, key, "").is_ok();
         let (written, lines) =

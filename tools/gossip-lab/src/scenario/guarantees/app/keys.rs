@@ -113,7 +113,7 @@ impl Job {
         Effect::Set { ttl }
     }
 
-    /// Returns the number of the write, unless it would tie with another or the member's quota is used up.
+    /// Returns the number of the write, unless it would tie with another or a limit is reached.
     fn write_once(&self, scope: Scope, key: Key, effect: Effect) -> Option<usize> {
         let App { gossip, process, .. } = &self.app;
         let at = self.app.now();
