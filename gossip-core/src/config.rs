@@ -126,6 +126,9 @@ pub struct MembersConfig {
 /// at the same time. Some nodes then report [`KeyEvent::StoreFull`](crate::KeyEvent::StoreFull) and fetch the key once
 /// they have capacity. Membership is unaffected.
 ///
+/// *System keys* are the node-owned keys that announce seats, leases, health checks and keyrings, and any others with
+/// the prefix `gossip/`. `max` and `max_bytes` apply to them separately, so a full store still accepts them.
+///
 /// Raise a limit on all nodes before you use the extra room, and remove keys before you lower it. Otherwise the nodes
 /// with the lower limit report [`KeyEvent::Refused`](crate::KeyEvent::Refused).
 #[derive(Clone, Debug, PartialEq, Eq)]

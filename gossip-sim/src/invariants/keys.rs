@@ -100,12 +100,18 @@ fn check_change(
 }
 
 /// Checks the size of a node's store against its limits plus the 12.5% headroom for replicated keys. Takes constant
-/// time.
+/// time, apart from counting the system keys, which have limits of their own.
 pub(crate) fn check_limits(node: &Node<u32>) -> Result<(), Violation> {
     let keys = node.keys();
     let limits = &node.config().keys;
-    let records = keys.records();
-    let bytes = keys.bytes();
+    let mut records = keys.records();
+    let mut bytes = keys.bytes();
+    if records > limits.max as usize || bytes > limits.max_bytes {
+        for system in keys.with_prefix(b"gossip/").filter(|it| it.owner.is_some()) {
+            records -= 1;
+            bytes -= system.key.len() + system.value.len();
+        }
+    }
     // Tombstones do not count against the limits, and a node keeps up to `keys.max` of them.
     let tombstones = limits.max as usize;
     if records > with_headroom(limits.max as usize) + tombstones

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 use super::reserved::is_reserved;
-use super::usage::Usage;
+use super::usage::{Pool, Usage};
 use crate::id::ShortId;
 use crate::keys::message::{KeyRecord, Value};
 use crate::replica::Entry;
@@ -98,6 +98,10 @@ impl StoredKey {
     /// Returns what the key counts towards the quotas. A tombstone counts nothing.
     pub(super) fn usage(&self) -> Usage {
         if self.is_set() { Usage { keys: 1, bytes: self.len() } } else { Usage::default() }
+    }
+
+    pub(super) fn pool(&self) -> Pool {
+        Pool::of(self.is_shared(), self.key())
     }
 
     pub(crate) fn is_shared(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use core::fmt::{self, Display};
 
-use super::usage::{Limits, Usage};
+use super::usage::{Limits, Pool, Pools, Usage};
 use super::{Scope, Store};
 use crate::CommandError;
 
@@ -64,7 +64,7 @@ impl Display for Thousands {
 
 /// The usage that earlier writes of a dry run would have led to.
 #[derive(Clone, Copy)]
-pub(crate) struct DryRun(Usage);
+pub(crate) struct DryRun(Pools);
 
 impl Store {
     /// Returns the limit for which [`set`](Self::set) refuses a key with a value of this length.
@@ -86,7 +86,8 @@ impl Store {
     ) -> Option<KeyLimit> {
         let before = self.usage_at(self.find(self.writer_id(scope), key));
         let after = Usage { keys: 1, bytes: key.len() + len };
-        run.0 = run.0 - before + after;
+        let total = &mut run.0[Pool::of(scope == Scope::Shared, key) as usize];
+        *total = *total - before + after;
         if after.fits(before) {
             return None;
         }
@@ -97,7 +98,7 @@ impl Store {
             (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
         };
         let Limits { store, owner } = self.limits;
-        if let Some(limit) = check(run.0, store, store, None, ["keys.max", "keys.max_bytes"]) {
+        if let Some(limit) = check(*total, store, store, None, ["keys.max", "keys.max_bytes"]) {
             return Some(limit);
         }
         if scope == Scope::Shared {

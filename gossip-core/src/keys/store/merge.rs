@@ -6,7 +6,7 @@ use core::cmp::Ordering;
 use super::entry::StoredKey;
 use super::history::Extract;
 use super::reserved::{HOLDER_PREFIX, is_reserved};
-use super::usage::{Limit, Usage};
+use super::usage::{Limit, Pool, Usage};
 use super::{Store, WriterId};
 use crate::id::ShortId;
 use crate::keys::message::{ExtraTtl, KeyRecord, Value};
@@ -268,7 +268,8 @@ impl Store {
             }
             WriterId::Shared(_) => None,
         };
-        let usage = self.usage - before + after;
+        let pool = Pool::of(record.writer.is_shared(), record.key);
+        let usage = self.usage[pool as usize] - before + after;
         let max = self.replica_limits.store;
         if victim.is_none() && !usage.fits(max) {
             self.records.set_overflowing();
@@ -332,7 +333,7 @@ impl Store {
         let was_visible = stored.is_some();
         let is_same_value = !record.deleted
             && stored.is_some_and(|stored| record.value == Value::Whole(stored.value()));
-        let before = self.usage;
+        let before = self.usage_at(slot);
         if let Some(slot) = slot {
             self.remove_usage(slot);
         }
@@ -355,7 +356,7 @@ impl Store {
             (true, false) => self.remove_from_index(slot),
             _ => {}
         }
-        let has_shrunk = !before.fits(self.usage);
+        let has_shrunk = !before.fits(self.usage_at(Some(slot)));
         if has_shrunk {
             self.records.clear_overflowing();
         }
@@ -373,7 +374,7 @@ impl Store {
     fn add_usage(&mut self, slot: u32) {
         let stored = self.records.slot(slot);
         self.bytes += stored.len();
-        self.usage += stored.usage();
+        self.usage[stored.pool() as usize] += stored.usage();
         if self.is_own_holder_key(stored) {
             self.holder_keys += stored.usage();
         }
@@ -386,7 +387,7 @@ impl Store {
         self.track_reserved_change(slot);
         let stored = self.records.slot(slot);
         self.bytes -= stored.len();
-        self.usage -= stored.usage();
+        self.usage[stored.pool() as usize] -= stored.usage();
         if self.is_own_holder_key(stored) {
             self.holder_keys -= stored.usage();
         }

@@ -20,6 +20,9 @@
 //! Beyond that, it keeps the owner's keys with the smallest short ids. This choice does not depend on the order of
 //! arrival, so all nodes keep the same keys. Nodes can still disagree about a writer that exceeds its byte quota.
 //!
+//! *System keys* announce seats, leases, health checks and keyrings. They form a second [`Pool`](usage::Pool) with the
+//! same limits, so a store that is full of data still accepts them.
+//!
 //! Tombstones are counted separately, up to `keys.max`, and the oldest are evicted first.
 //! [`overflow`](super::overflow) describes what a node does after it has refused or evicted a key.
 //!
@@ -56,7 +59,7 @@ use index::Index;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 pub(crate) use saved::{Saved, read_saved};
 pub(crate) use usage::Limit;
-use usage::{Limits, Usage};
+use usage::{Limits, Pools, Usage};
 pub(crate) use writers::WriterId;
 use writers::Writers;
 
@@ -128,8 +131,8 @@ pub(crate) struct Store {
     bytes: usize,
     /// Fingerprint of the shared keys and their tombstones.
     pub(crate) shared_fingerprint: u64,
-    /// The number and bytes of all keys, without tombstones.
-    usage: Usage,
+    /// The number and bytes of the keys in each pool, without tombstones.
+    usage: Pools,
     /// The number and bytes of the keys in which this node announces its leases.
     holder_keys: Usage,
     /// The limits for local writes.
@@ -168,7 +171,7 @@ impl Store {
             cluster,
             bytes: 0,
             shared_fingerprint: 0,
-            usage: Usage::default(),
+            usage: Pools::default(),
             holder_keys: Usage::default(),
             limits,
             replica_limits: limits.with_headroom(),

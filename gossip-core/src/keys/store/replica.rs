@@ -20,7 +20,8 @@ impl Replica for Store {
     }
 
     fn is_full(&self) -> bool {
-        self.usage.keys >= self.replica_limits.store.keys
+        // An advert does not show its key's pool.
+        self.usage.iter().all(|usage| usage.keys >= self.replica_limits.store.keys)
     }
 
     fn is_overflowing(&self) -> bool {

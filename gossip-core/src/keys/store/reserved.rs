@@ -1,4 +1,5 @@
-//! Keys that are reserved for the protocol. Applications can neither read nor write them, except for holder keys.
+//! Keys that are reserved for the protocol. Applications can neither read nor write them, except for those with
+//! the prefix `gossip/`.
 
 /// The key in which a member announces its keyring.
 pub(crate) const KEYRING: &[u8] = b"\0seal";
@@ -11,6 +12,9 @@ const RESTORED: &[u8] = b"\0restored";
 
 /// The prefix of a holder's key, before the name of the lease. Its value is the term, in decimal.
 pub(crate) const HOLDER_PREFIX: &[u8] = b"gossip/lease/";
+
+/// The prefix of the node-owned keys of seats, leases and health checks.
+pub(super) const SYSTEM_PREFIX: &[u8] = b"gossip/";
 
 pub(crate) fn is_reserved(key: &[u8]) -> bool {
     key == KEYRING || key == ZONE_RTTS || key == RESTORED

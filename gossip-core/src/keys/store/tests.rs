@@ -122,7 +122,7 @@ fn check_sums(store: &Store) {
     assert_eq!(store.records.fingerprint(), shares);
     assert_eq!(store.records.len(), all.len());
     let usage = all.iter().fold(Usage::default(), |sum, stored| sum + stored.usage());
-    assert_eq!(store.usage, usage);
+    assert_eq!(store.usage, [usage, Usage::default()]);
     for stored in all.into_iter().filter(|stored| !stored.is_shared()) {
         let writer = stored.writer();
         let mut listed = store.writers.keys(writer).chain(store.writers.tombstones(writer));
@@ -548,5 +548,16 @@ fn zombies_of_an_expired_key_add_no_removal() {
         store.expire(store.next_expiry().unwrap()).unwrap();
         let [removal, expiry] = store.end_sequences(b"a");
         assert!(store.history.knows(expiry) && !store.history.knows(removal));
+    }
+}
+
+#[test]
+fn system_keys_have_limits_of_their_own() {
+    let mut store = store(&Config::lan().with(|config| config.keys.max = 2));
+    for prefix in ["gossip/", "data/"] {
+        let written = ["a", "b", "c"].map(|name| {
+            store.set(NOW, Scope::Own, [prefix, name].concat().as_bytes(), b"", None).is_ok()
+        });
+        assert_eq!(written, [true, true, false], "{prefix}");
     }
 }

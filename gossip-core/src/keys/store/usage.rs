@@ -2,6 +2,7 @@
 
 use core::ops::{Add, AddAssign, Sub, SubAssign};
 
+use super::reserved::{SYSTEM_PREFIX, is_reserved};
 use crate::KeysConfig;
 
 /// A limit that a replicated key can exceed.
@@ -71,10 +72,29 @@ impl SubAssign for Usage {
     }
 }
 
+/// A set of keys to which the store's limits apply separately, so that data cannot crowd out leases or keyrings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pool {
+    /// The shared keys, and the application's node-owned keys.
+    Data,
+    /// The node-owned keys that are reserved, or have the prefix `gossip/`.
+    System,
+}
+
+impl Pool {
+    pub(super) fn of(is_shared: bool, key: &[u8]) -> Self {
+        let is_system = !is_shared && (is_reserved(key) || key.starts_with(SYSTEM_PREFIX));
+        if is_system { Self::System } else { Self::Data }
+    }
+}
+
+/// The usage of each [`Pool`], by its discriminant.
+pub(super) type Pools = [Usage; 2];
+
 /// The limits of a store.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
-    /// The limit for all keys together.
+    /// The limit for all keys of one [`Pool`] together.
     pub(super) store: Usage,
     /// The quota for the keys that one member owns.
     pub(super) owner: Usage,

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::merge::{KeyChange, KeyMerge, Refusal};
 use super::reserved::{HOLDER_PREFIX, is_reserved};
 use super::sequence::KeyWriter;
-use super::usage::Usage;
+use super::usage::{Pool, Usage};
 use super::{OwnWriter, Scope, Store, WriterId};
 use crate::Instant;
 use crate::id::ShortId;
@@ -75,7 +75,7 @@ impl Store {
         if scope == Scope::Own && is_same_value && ttl.is_none() {
             return Ok(None);
         }
-        // Reserved keys use the headroom, so that a full store cannot block a keyring rotation or a survey.
+        // Reserved keys use the headroom, so that no limit can block a keyring rotation or a survey.
         let usage = Usage { keys: 1, bytes: key.len() + value.len() };
         if !is_reserved(key) && !self.has_room(scope, key, slot, usage) {
             return Err(Refusal::Quota);
@@ -91,7 +91,8 @@ impl Store {
             return true;
         }
         let fits = |used: Usage, limit| (used - before + after).fits(limit);
-        fits(self.usage, self.limits.store)
+        let pool = Pool::of(scope == Scope::Shared, key);
+        fits(self.usage[pool as usize], self.limits.store)
             && (scope == Scope::Shared || fits(self.own_usage(), self.quota(key)))
     }
 

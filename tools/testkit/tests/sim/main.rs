@@ -22,6 +22,7 @@ mod faults;
 mod flapping;
 mod flood;
 mod forget;
+mod full_store;
 mod full_table;
 mod grace;
 mod isolation;
