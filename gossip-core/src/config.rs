@@ -126,6 +126,8 @@ pub struct MembersConfig {
 /// at the same time. Some nodes then report [`KeyEvent::StoreFull`](crate::KeyEvent::StoreFull) and fetch the key once
 /// they have capacity. Membership is unaffected.
 ///
+/// An [import](crate::Node::import_key) may use the headroom, because the cluster that made the backup may have.
+///
 /// *System keys* are the node-owned keys that announce seats, leases, health checks and keyrings, and any others with
 /// the prefix `gossip/`. `max` and `max_bytes` apply to them separately, so a full store still accepts them.
 ///

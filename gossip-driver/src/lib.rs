@@ -61,6 +61,7 @@ pub mod error;
 pub mod events;
 pub mod fence;
 pub mod files;
+mod import;
 pub mod keys;
 pub mod lease;
 pub mod metrics;

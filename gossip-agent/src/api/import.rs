@@ -7,18 +7,17 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::State;
 use axum::response::Response;
 use gossip_core::RefusedWrite;
-use gossip_tokio::Scope;
 
 use super::error::{ApiError, ApiResult};
 use super::input::AgentState;
 use super::streams::{permit, serve};
-use crate::api_types::{ImportProgress, MAX_IMPORT_LEN, SharedKey};
+use crate::api_types::{ImportProgress, SharedKey, max_import_len};
 use crate::state::Agent;
 
 /// Import shared keys
 ///
 /// Writes nothing unless all keys are valid and fit within this agent's limits. Wait until the agent is ready, because
-/// keys that it has yet to receive are not counted. The body can be up to 2 GiB.
+/// keys that it has yet to receive are not counted. The body can be up to 2 GiB, or more if the limits are raised.
 ///
 /// Streams the progress, and ends with the number of all keys or with an error, even for invalid JSON. The import
 /// continues if the client disconnects.
@@ -30,9 +29,10 @@ use crate::state::Agent;
 )]
 pub(super) async fn import(State(agent): AgentState, body: Body) -> ApiResult<Response> {
     let permit = permit(&agent)?;
-    let json = to_bytes(body, MAX_IMPORT_LEN)
-        .await
-        .or(Err(ApiError::bad_request("the body is incomplete, or larger than 2 GiB")))?;
+    let max_len = agent.gossip.read(|node| max_import_len(&node.config().keys));
+    let json = to_bytes(body, max_len).await.map_err(|_| {
+        ApiError::bad_request(format!("the body is incomplete, or larger than {max_len} bytes"))
+    })?;
     let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
     let report = move |progress| _ = sender.send(progress);
     // The API has only one thread, which must keep renewing leases.
@@ -71,7 +71,7 @@ fn check_and_write(
         writes.sort_by_cached_key(|(key, (value, _))| {
             node.keys().get_shared(key).is_none_or(|old| old.value.len() < value.len())
         });
-        node.keys().check_shared(writes.iter().map(|(key, (value, _))| (&key[..], &value[..])))
+        node.keys().check_import(writes.iter().map(|(key, (value, _))| (&key[..], &value[..])))
     });
     if let Err(RefusedWrite { key, error, limit, .. }) = checked {
         let reason = ApiError::from_write_error(agent, error, limit).error;
@@ -89,10 +89,7 @@ fn check_and_write(
         if done % step == 0 {
             report(ImportProgress::Imported(done));
         }
-        let written = match ttl_ms {
-            Some(ttl) => store.set_for(Scope::Shared, key, value, Duration::from_millis(ttl)),
-            None => store.set(Scope::Shared, key, value),
-        };
+        let written = store.import(key, value, ttl_ms.map(Duration::from_millis));
         written.map_err(|error| format!("the import stopped after {done} keys: {error}"))?;
     }
     report(ImportProgress::Imported(total));
@@ -105,7 +102,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::path::PathBuf;
 
-    use gossip_tokio::Config;
+    use gossip_tokio::{Config, Scope};
     use proptest::collection::vec;
     use proptest::option;
     use proptest::prelude::*;

@@ -1,5 +1,6 @@
 //! The JSON of replicated keys.
 
+use gossip_core::config::KeysConfig;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -43,8 +44,16 @@ pub(crate) enum KeyChange {
     Ready,
 }
 
-/// Largest import, in bytes of JSON. It holds any store within the default limits, at up to six bytes per byte.
-pub(crate) const MAX_IMPORT_LEN: usize = 2 << 30;
+/// The bytes of JSON that an import may have, whatever the limits of the store.
+pub(crate) const BASE_IMPORT_LEN: usize = 2 << 30;
+
+/// Returns the length of the largest import, in bytes of JSON. It holds any store within the limits and their headroom.
+pub(crate) fn max_import_len(limits: &KeysConfig) -> usize {
+    // JSON takes up to six bytes per byte, and an entry's syntax and TTL less than 200.
+    let content = limits.max_bytes.saturating_mul(7);
+    let syntax = (limits.max as usize).saturating_mul(256);
+    content.saturating_add(syntax).max(BASE_IMPORT_LEN)
+}
 
 /// A shared key, as in a file from `gossip kv export`.
 #[derive(Serialize, Deserialize, ToSchema)]

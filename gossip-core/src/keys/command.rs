@@ -30,8 +30,21 @@ impl ReplicatedKeys {
     ) -> Result<(), CommandError> {
         base.ensure_running()?;
         ensure_writable(base, key, value)?;
-        let ttl = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1));
-        let written = self.store.set(base.state.now, scope, key, value, ttl);
+        let written = self.store.set(base.state.now, scope, key, value, ttl.map(ttl_millis));
+        self.finish_write(base, written)?;
+        Ok(())
+    }
+
+    pub(crate) fn import_key<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        key: &[u8],
+        value: &[u8],
+        ttl: Option<Duration>,
+    ) -> Result<(), CommandError> {
+        base.ensure_running()?;
+        ensure_writable(base, key, value)?;
+        let written = self.store.import(base.state.now, key, value, ttl.map(ttl_millis));
         self.finish_write(base, written)?;
         Ok(())
     }
@@ -153,6 +166,10 @@ impl ReplicatedKeys {
     pub(crate) fn reseed(&mut self, entropy: &[u8; 32]) {
         self.store.set_writer_name(ShortId(Rng::new(entropy, "writer").next_u32()));
     }
+}
+
+fn ttl_millis(ttl: Duration) -> u64 {
+    u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1)
 }
 
 pub(crate) fn ensure_key(key: &[u8]) -> Result<(), CommandError> {

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::Node;
 use crate::keys::ReplicatedKeys;
 use crate::keys::command::{ensure_key, ensure_writable};
-use crate::keys::store::limit::{KeyLimit, RefusedWrite};
+use crate::keys::store::limit::{DryRun, KeyLimit, RefusedWrite};
 use crate::keys::store::{Scope, Store, StoredKey, WriterId};
 use crate::keys::sync::Barrier;
 use crate::membership::Membership;
@@ -131,7 +131,27 @@ impl<'a, A: Address> Keys<'a, A> {
         self,
         writes: impl IntoIterator<Item = (&'w [u8], &'w [u8])>,
     ) -> Result<(), RefusedWrite<'w>> {
-        let mut dry_run = self.store().map(|store| (store, store.dry_run()));
+        self.check_writes(Store::dry_run, writes)
+    }
+
+    /// Like [`check_shared`](Self::check_shared), but for writes with [`Node::import_key`].
+    ///
+    /// # Errors
+    ///
+    /// Returns the first write that [`Node::import_key`] would refuse for its size or a limit.
+    pub fn check_import<'w>(
+        self,
+        writes: impl IntoIterator<Item = (&'w [u8], &'w [u8])>,
+    ) -> Result<(), RefusedWrite<'w>> {
+        self.check_writes(Store::import_dry_run, writes)
+    }
+
+    fn check_writes<'w>(
+        self,
+        begin: fn(&Store) -> DryRun,
+        writes: impl IntoIterator<Item = (&'w [u8], &'w [u8])>,
+    ) -> Result<(), RefusedWrite<'w>> {
+        let mut dry_run = self.store().map(|store| (store, begin(store)));
         for (key, value) in writes {
             let refused = |error, limit| RefusedWrite { key, error, limit };
             let (store, run) = dry_run.as_mut().ok_or(refused(CommandError::NotAttached, None))?;
@@ -313,6 +333,24 @@ impl<A: Address> Node<A> {
         ttl: Option<Duration>,
     ) -> Result<(), CommandError> {
         self.command_keys(now, |keys, base| keys.set_key(base, scope, key, value, ttl))?
+    }
+
+    /// Sets a shared key from a backup.
+    ///
+    /// Unlike [`set_key`](Self::set_key), this may use the [headroom](crate::KeysConfig) for replicated keys, so the
+    /// keys of any cluster fit into an empty one with the same limits.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`set_key`](Self::set_key). [`Keys::check_import`] names an exceeded limit.
+    pub fn import_key(
+        &mut self,
+        now: Instant,
+        key: &[u8],
+        value: &[u8],
+        ttl: Option<Duration>,
+    ) -> Result<(), CommandError> {
+        self.command_keys(now, |keys, base| keys.import_key(base, key, value, ttl))?
     }
 
     /// Removes a key on all members, and returns whether it existed on this node.

@@ -1,12 +1,13 @@
 //! `gossip kv export` and `gossip kv import`.
 
+use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use hyper::Method;
 
 use super::export_file::{self, Import};
-use crate::api_types::{ImportProgress, Info, KeyChange, KeyValue, SharedKey};
+use crate::api_types::{BASE_IMPORT_LEN, ImportProgress, Info, KeyChange, KeyValue, SharedKey};
 use crate::cli::ClientOptions;
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::command::input::{open, unreadable};
@@ -46,8 +47,10 @@ fn is_stdout(path: &Path) -> bool {
 }
 
 pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
+    // A stream may be endless, but a file of any size may fit the agent's limits.
+    let max_len = path.metadata().map_or(0, |file| file.len()).max(BASE_IMPORT_LEN as u64);
     let Import { keys, flagged } =
-        export_file::read(open(path)?).map_err(|error| unreadable(path, &error))?;
+        export_file::read(open(path)?.take(max_len)).map_err(|error| unreadable(path, &error))?;
     if flagged > 0 {
         print_stderr(format!(
             "warning: only the values are imported, but {flagged} of the keys also have flags in Consul"

@@ -10,7 +10,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::api_types::{MAX_IMPORT_LEN, SharedKey};
+use crate::api_types::SharedKey;
 use crate::util::text::to_utf8;
 
 #[derive(Serialize, Deserialize)]
@@ -84,11 +84,9 @@ pub(super) fn write(keys: Vec<SharedKey>) -> String {
 }
 
 pub(super) fn read(input: impl Read) -> io::Result<Import> {
-    // The input may be endless.
-    let input = to_utf8(input.take(MAX_IMPORT_LEN as u64));
-    serde_json::from_reader(input).map_err(|error| {
+    serde_json::from_reader(to_utf8(input)).map_err(|error| {
         let cause = if error.is_eof() {
-            "it is truncated, empty or larger than 2 GiB"
+            "it is truncated, empty, or a stream of more than 2 GiB"
         } else {
             "it is not a valid export of gossip or Consul in UTF-8, or needs a newer release of gossip"
         };
@@ -102,9 +100,28 @@ mod tests {
     use serde_json::to_value;
 
     use super::*;
+    use crate::api_types::max_import_len;
     use crate::util::mutations::mutations;
 
     const STORED: &str = include_str!("../../../tests/stored/keys-export-1.json");
+
+    #[test]
+    fn largest_export_fits_into_an_import() {
+        let export_len = |value: &[u8]| {
+            let key =
+                SharedKey { key: b"\0"[..].into(), value: value.into(), ttl_ms: Some(u64::MAX) };
+            write(vec![key]).len()
+        };
+        let per_key = export_len(b"");
+        let per_byte = export_len(b"\0") - per_key;
+        let mut limits = gossip_core::Config::lan().keys;
+        for (max, max_bytes) in [(limits.max, limits.max_bytes), (1 << 24, 1 << 26), (8, 1 << 40)] {
+            limits.max = max;
+            limits.max_bytes = max_bytes;
+            let largest = (per_key * max as usize + per_byte * max_bytes) / 8 * 9;
+            assert!(largest <= max_import_len(&limits), "{limits:?}");
+        }
+    }
 
     #[test]
     fn stored_file_is_written_again_unchanged() {

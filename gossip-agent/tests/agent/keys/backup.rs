@@ -78,6 +78,33 @@ fn ten_thousand_keys_are_restored_into_a_new_cluster() {
 }
 
 #[test]
+fn export_of_an_overfull_cluster_is_restored_beside_system_keys() {
+    let limit = "--keys-max=80";
+    let start_with = |name, numbers: std::ops::Range<u8>| {
+        let agent = Agent::start(name, &[limit]);
+        let entries = Vec::from_iter(numbers.map(|number| entry(&format!("key/{number}"), "")));
+        assert_eq!(import(&agent, file_of(&entries)).0, 0);
+        agent
+    };
+    // Two clusters merge, as after a partition, and use up the headroom.
+    let old = start_with("old", 0..45);
+    let other = start_with("other", 45..90);
+    assert_eq!(other.run(&["join", &old.address()]).0, 0);
+    wait_for("all keys", || (keys(&old).len() == 90).then_some(()));
+    let [file, _] = kv(&old, &["export", "-"]);
+
+    let first = Agent::start("first", &[limit, "--seat", "0/3"]);
+    let second = Agent::start("second", &[limit, "--seat", "1/3", "--join", &first.address()]);
+    wait_for("both seats", || (keys(&first).len() == 2).then_some(()));
+    let (status, text) = import(&first, file);
+    assert_eq!(status, 0, "{text}");
+    let third = Agent::start("third", &[limit, "--seat", "2/3", "--join", &first.address()]);
+    for agent in [&first, &second, &third] {
+        wait_for("all keys and seats", || (keys(agent).len() == 93).then_some(()));
+    }
+}
+
+#[test]
 fn stored_file_is_imported_however_it_was_saved() {
     let expected = [
         entry("%2F", ""),
@@ -167,9 +194,10 @@ fn invalid_file_changes_nothing() {
 
 #[test]
 fn import_beyond_a_limit_changes_nothing() {
+    // With the headroom, the second limit is 1,199 bytes.
     let value = "x".repeat(399);
     for (limit, setting) in
-        [("--keys-max=2", "`keys.max`"), ("--keys-max-bytes=1199", "`keys.max_bytes`")]
+        [("--keys-max=2", "`keys.max`"), ("--keys-max-bytes=1066", "`keys.max_bytes`")]
     {
         let agent = Agent::start("first", &[limit]);
         kv(&agent, &["set", "z", &value]);
@@ -181,12 +209,12 @@ fn import_beyond_a_limit_changes_nothing() {
 
 #[test]
 fn import_needs_room_only_for_its_result() {
-    let agent = Agent::start("first", &["--keys-max=3", "--keys-max-bytes=1000"]);
+    let agent = Agent::start("first", &["--keys-max=3", "--keys-max-bytes=889"]);
     kv(&agent, &["set", "removed", "1"]);
     kv(&agent, &["rm", "removed"]);
     kv(&agent, &["set", "kept", "1"]);
-    kv(&agent, &["set", "z", &"x".repeat(900), "--ttl", "1h"]);
-    // The first key fits only after the second has shrunk, and then fills the store.
+    kv(&agent, &["set", "z", &"x".repeat(800), "--ttl", "1h"]);
+    // The first key fits only after the second has shrunk, and then fills the store and its headroom.
     let large = entry("a", &"x".repeat(992));
     for _ in 0..2 {
         let (status, text) = import(&agent, file_of(&[large.clone(), entry("z", "1")]));

@@ -64,7 +64,11 @@ impl Display for Thousands {
 
 /// The usage that earlier writes of a dry run would have led to.
 #[derive(Clone, Copy)]
-pub(crate) struct DryRun(Pools);
+pub(crate) struct DryRun {
+    usage: Pools,
+    /// The limit of each pool.
+    max: Usage,
+}
 
 impl Store {
     /// Returns the limit for which [`set`](Self::set) refuses a key with a value of this length.
@@ -73,7 +77,12 @@ impl Store {
     }
 
     pub(crate) fn dry_run(&self) -> DryRun {
-        DryRun(self.usage)
+        DryRun { usage: self.usage, max: self.limits.store }
+    }
+
+    /// Returns a dry run that may use the headroom, as the cluster that made an export may have done.
+    pub(crate) fn import_dry_run(&self) -> DryRun {
+        DryRun { usage: self.usage, max: self.replica_limits.store }
     }
 
     /// Adds a key that the dry run has not written yet. Returns the limit that would refuse it.
@@ -86,7 +95,7 @@ impl Store {
     ) -> Option<KeyLimit> {
         let before = self.usage_at(self.find(self.writer_id(scope), key));
         let after = Usage { keys: 1, bytes: key.len() + len };
-        let total = &mut run.0[Pool::of(scope == Scope::Shared, key) as usize];
+        let total = &mut run.usage[Pool::of(scope == Scope::Shared, key) as usize];
         *total = *total - before + after;
         if after.fits(before) {
             return None;
@@ -98,7 +107,7 @@ impl Store {
             (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
         };
         let Limits { store, owner } = self.limits;
-        if let Some(limit) = check(*total, store, store, None, ["keys.max", "keys.max_bytes"]) {
+        if let Some(limit) = check(*total, run.max, store, None, ["keys.max", "keys.max_bytes"]) {
             return Some(limit);
         }
         if scope == Scope::Shared {

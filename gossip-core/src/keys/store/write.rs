@@ -83,6 +83,20 @@ impl Store {
         self.write(now, scope, key, Some(value), ttl)
     }
 
+    /// Sets a shared key from a backup, which may use the headroom.
+    pub(crate) fn import(
+        &mut self,
+        now: Instant,
+        key: &[u8],
+        value: &[u8],
+        ttl: Option<u64>,
+    ) -> Result<Option<KeyChange>, Refusal> {
+        match self.try_write(&mut self.import_dry_run(), Scope::Shared, key, value.len()) {
+            Some(_) => Err(Refusal::Quota),
+            None => self.write(now, Scope::Shared, key, Some(value), ttl),
+        }
+    }
+
     /// Returns whether a local write that replaces the record in `slot` is within the limits.
     /// [`exceeded_limit`](Self::exceeded_limit) follows the same rules.
     fn has_room(&self, scope: Scope, key: &[u8], slot: Option<u32>, after: Usage) -> bool {

@@ -72,3 +72,22 @@ fn full_store_fetches_the_system_keys_that_it_has_missed() {
     sim.run_for(60 * SECOND);
     assert!(sim.present().all(|node| sim.node(node).keys().iter().count() == 91));
 }
+
+#[test]
+fn import_may_use_the_headroom_but_no_more() {
+    let config = Config::lan().with(|config| config.keys.max = 80);
+    let mut sim = Sim::formed_cluster(2, SimConfig::new(1), &config);
+    let keys = Vec::from_iter((0..=90_u8).map(|number| [b'k', number]));
+    let writes = keys.iter().map(|key| (&key[..], &b""[..]));
+    let refused = sim.node(0).keys().check_import(writes).unwrap_err();
+    assert_eq!((refused.key, refused.limit.unwrap().setting), (&keys[90][..], "keys.max"));
+
+    let mut import = |key: &[u8]| sim.command(0, |node, now| node.import_key(now, key, b"", None));
+    for key in &keys[..90] {
+        import(key).unwrap();
+    }
+    assert_eq!(import(&keys[90]), Err(CommandError::StoreFull));
+    sim.run_for(30 * SECOND);
+    let peer = sim.node(1).keys();
+    assert!(peer.iter().count() == 90 && peer.is_caught_up());
+}
