@@ -109,6 +109,14 @@ impl<'a, A: Address> Keys<'a, A> {
         self.store().map_or(0, Store::bytes)
     }
 
+    /// Returns how full the store is, in percent of `keys.max` or of `keys.max_bytes`, whichever is greater.
+    ///
+    /// Tombstones do not count. Replicated and imported keys can take it to 112.
+    #[must_use]
+    pub fn usage_percent(self) -> usize {
+        self.store().map_or(0, Store::usage_percent)
+    }
+
     /// Returns the limit that would make [`Node::set_key`] fail with [`CommandError::StoreFull`] for this write, or
     /// `None` if the write fits.
     ///
@@ -521,6 +529,20 @@ mod tests {
             assert_eq!(node.keys().expires_at(owner, b"a"), None, "a tombstone is no key");
         }
         assert_eq!(node.keys().expires_at(None, &[0; 999]), None);
+    }
+
+    #[test]
+    fn usage_follows_the_nearest_limit() {
+        let mut node = node(Config::lan().with(|config| {
+            config.keys.max = 4;
+            config.keys.max_bytes = 1_000;
+        }));
+        node.set_key(NOW, Scope::Own, b"a", b"", None).unwrap();
+        assert_eq!(node.keys().usage_percent(), 25);
+        node.set_key(NOW, Scope::Shared, b"b", &[0; 997], None).unwrap();
+        assert_eq!(node.keys().usage_percent(), 99);
+        node.remove_key(NOW, Scope::Shared, b"b").unwrap();
+        assert_eq!(node.keys().usage_percent(), 25);
     }
 
     /// Writes values of this length until one is refused. Returns the text of the limit.

@@ -36,6 +36,7 @@
 //! | `gossip_isolated` | 1 if no member responds to this node |
 //! | `gossip_settled` | 1 if the member list has converged and the key-value store has caught up |
 //! | `gossip_keys` | Keys in the store, including tombstones |
+//! | `gossip_keys_usage_percent` | How full the store is, by `keys.max` or `keys.max_bytes`. Writes fail at 100 |
 //! | `gossip_keys_settled` | 1 if the store has converged, including this node's last write |
 //! | `gossip_clocks_differing` | Members whose clock is skewed relative to this node |
 //! | `gossip_files_unwritten` | Files (the snapshot and the keys file) whose last write failed |
@@ -113,6 +114,11 @@ impl MetricsSnapshot {
                 (is_settled && node.keys().is_caught_up()).into(),
             ),
             ("gossip_keys", "Number of keys, including tombstones.", node.keys().records()),
+            (
+                "gossip_keys_usage_percent",
+                "How full the key-value store is, in percent of its nearest limit.",
+                node.keys().usage_percent(),
+            ),
             (
                 "gossip_keys_settled",
                 "1 if the key-value store has converged.",

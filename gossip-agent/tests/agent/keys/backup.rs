@@ -101,6 +101,7 @@ fn export_of_an_overfull_cluster_is_restored_beside_system_keys() {
     let third = Agent::start("third", &[limit, "--seat", "2/3", "--join", &first.address()]);
     for agent in [&first, &second, &third] {
         wait_for("all keys and seats", || (keys(agent).len() == 93).then_some(()));
+        assert_eq!(agent.metric("gossip_keys_usage_percent"), 112);
     }
 }
 

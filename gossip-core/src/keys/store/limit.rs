@@ -76,6 +76,16 @@ impl Store {
         self.try_write(&mut self.dry_run(), scope, key, len)
     }
 
+    /// Returns the usage of the limit that is nearest to refusing a local write, in percent, rounded down.
+    pub(crate) fn usage_percent(&self) -> usize {
+        let max = self.limits.store;
+        let ratios =
+            self.usage.iter().flat_map(|used| [(used.keys, max.keys), (used.bytes, max.bytes)]);
+        // A limit of 0 is always reached.
+        let percent = |(used, max)| (100 * used as u64).checked_div(max as u64).unwrap_or(100);
+        ratios.map(percent).max().unwrap_or(0) as usize
+    }
+
     pub(crate) fn dry_run(&self) -> DryRun {
         DryRun { usage: self.usage, max: self.limits.store }
     }
