@@ -59,7 +59,7 @@ pub struct Config {
     ///
     /// Presets: LAN 5 s, WAN 15 s, local 2 s.
     pub leave_timeout: Duration,
-    /// What to do when another process uses this node's id. Presets: `Report`.
+    /// What to do when another process keeps this node's id. Presets: `Report`.
     pub on_conflict: OnConflict,
     /// Limits of the member list.
     pub members: MembersConfig,
@@ -81,19 +81,19 @@ pub struct Config {
     pub queues: QueuesConfig,
 }
 
-/// What a node does when another process with the same id responds at a different address and takes precedence.
-///
-/// The process with the higher [`Incarnation`](crate::Incarnation) takes precedence. That is normally the newer one.
+/// What a node does when it loses an [id conflict](crate::LocalEvent::Conflict) to another process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum OnConflict {
-    /// Report [`LocalEvent::Conflict`](crate::LocalEvent::Conflict) and keep running.
+    /// Report the conflict, and draw a new id if the node [may](crate::Node::allow_new_id). Otherwise stop.
     ///
-    /// The two processes keep overriding each other, with a backoff that grows to about a minute. Use this if peers are
-    /// not authenticated, because anyone could then claim the id.
+    /// Without encryption or signatures, anyone can claim an id. A node that has been in such a cluster for 60 probe
+    /// intervals therefore never loses. Two such nodes keep overriding each other, with a backoff that grows to about a
+    /// minute.
     #[default]
     Report,
-    /// Report the conflict and stop. Use this if only trusted nodes can send to the cluster.
+    /// Report the conflict and stop, however long the node has been in its cluster. Use this only if no untrusted node
+    /// can send to the cluster.
     Stop,
 }
 

@@ -2,15 +2,22 @@
 
 use core::fmt::{self, Debug, Display};
 
+use crate::NodeId;
+
 /// An event about this node itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum LocalEvent<A> {
-    /// Another process appears to be running with this node's id, and takes precedence.
+    /// Another process is running with this node's id.
     ///
-    /// With [`OnConflict::Stop`](crate::OnConflict::Stop), this node has stopped. Otherwise the event is reported at
-    /// most once an hour.
+    /// The process that has been in the cluster for longer keeps the id. The other emits this event, and then either
+    /// [draws a new id](Self::IdChanged) or [stops](crate::Node::conflict_winner): see
+    /// [`OnConflict`](crate::OnConflict).
+    ///
+    /// A node that keeps its id emits the event at most once an hour, and only if the other process is more than a
+    /// newcomer that yields: it is established too, is a copy of this process's memory, is unreachable, or runs release
+    /// 0.1.4.
     Conflict {
         /// The address of the other process. It is this node's own address if the node could not override a record
         /// because its incarnation is at the maximum.
@@ -33,6 +40,15 @@ pub enum LocalEvent<A> {
     },
     /// This node has left the cluster and stopped. Either enough members acknowledged the leave, or it timed out.
     Left,
+    /// This node has lost an [id conflict](Self::Conflict), and continues as a new member.
+    ///
+    /// Its node-owned keys have moved to the new id. Store that id for the next start.
+    IdChanged {
+        /// The previous id, which now names the other process.
+        old: NodeId,
+        /// This node's id from now on.
+        new: NodeId,
+    },
 }
 
 impl<A: Debug> Display for LocalEvent<A> {
@@ -44,6 +60,12 @@ impl<A: Debug> Display for LocalEvent<A> {
             Self::Accused { dead: true } => f.write_str("other members marked this node as dead"),
             Self::Accused { dead: false } => {
                 f.write_str("other members marked this node as suspect")
+            }
+            Self::IdChanged { old, new } => {
+                write!(
+                    f,
+                    "this node has left the id {old:.8} to another process, and is now {new:.8}"
+                )
             }
             Self::Left => f.write_str("this node has left the cluster"),
         }

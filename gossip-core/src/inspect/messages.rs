@@ -13,7 +13,7 @@ use crate::keys::message::{self as store, KeysMessage};
 use crate::keys::store::sequence::KeyWriter;
 use crate::member::message::{MemberMessage, Record};
 use crate::member::{Accusation, Claim, Group};
-use crate::membership::claim::message::Standing;
+use crate::membership::claim::message::{ClaimMessage, RankReply, Standing};
 use crate::membership::detector::message::{self as detector, DetectorMessage};
 use crate::membership::direct::message::{Payload, Sender};
 use crate::membership::join::message::{self as join, JoinMessage};
@@ -111,7 +111,13 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
                 fields.fixed("number", 2, number);
             }
         }
-        Read::Claim(it) => {
+        Read::Claim(ClaimMessage::Rank(RankReply { echo, rank })) => {
+            fields.hash("echo", echo);
+            fields.varint("tenure", rank.tenure);
+            fields.varint("uptime", rank.uptime);
+            fields.hash("nonce", rank.nonce);
+        }
+        Read::Claim(ClaimMessage::Standing(it)) => {
             let Standing { incarnation, left, accused } = it;
             fields.incarnation(incarnation);
             fields.flag("left", left);

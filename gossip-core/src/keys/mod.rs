@@ -57,6 +57,7 @@ mod drift;
 mod encode;
 mod handle;
 pub(crate) mod message;
+mod new_id;
 mod overflow;
 mod signatures;
 pub(crate) mod store;
@@ -253,6 +254,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
             }
+            Notice::NewId { old } => self.on_new_id(base, old),
             Notice::Leave if !base.is_leaving() => self.hand_over(base),
             Notice::Left => self.report_handover(base),
             _ => {}

@@ -170,6 +170,18 @@ impl<A: Address> Table<A> {
         self.sign(now);
     }
 
+    /// Gives this node's record another id. The previous id is then unknown.
+    pub(crate) fn change_id(&mut self, now: Instant, id: NodeId) {
+        let Slot { mut member, short, .. } = self.records.remove(LOCAL);
+        if self.zones.is_used() {
+            self.zones.set(LOCAL, short, Placement::Absent);
+        }
+        member.id = id;
+        let slot = self.insert(member);
+        debug_assert_eq!(slot, LOCAL, "the slot that was freed last is reused first");
+        self.claim(now, |_| ());
+    }
+
     /// Signs this node's own claim, if this node signs.
     pub(crate) fn sign(&mut self, now: Instant) {
         let claim = &self.records.slot(LOCAL).member.claim;

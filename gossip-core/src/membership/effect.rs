@@ -50,6 +50,8 @@ pub(crate) enum Effect<A> {
     Annotated { id: NodeId, annotation: Annotation },
     /// Restart `leave_timeout`: a member has acknowledged part of a burst from the send buffer.
     RestartLeaveTimeout,
+    /// Draw a new id, since the process at `winner` holds this node's.
+    ChangeId { winner: A },
     /// Stop, since another process holds this node's id.
     Stop,
     /// Stop once the queued datagrams are sent.

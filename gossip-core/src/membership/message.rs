@@ -1,7 +1,7 @@
 //! Dispatch of membership messages to the components that decode, handle and encode them.
 
 use super::Membership;
-use super::claim::message::Standing;
+use super::claim::message::ClaimMessage;
 use super::detector::message::DetectorMessage;
 use super::direct::message::Payload;
 use super::join::message::JoinMessage;
@@ -28,7 +28,7 @@ enum Message<'a, A> {
     Repair(RepairMessage<'a>),
     Join(JoinMessage),
     Direct(Payload<'a>),
-    Claim(Standing),
+    Claim(ClaimMessage),
 }
 
 impl<'a, A: Address> Message<'a, A> {
@@ -43,7 +43,7 @@ impl<'a, A: Address> Message<'a, A> {
             }
             JOIN_KINDS => JoinMessage::read(kind, body).map(Self::Join),
             DIRECT_KINDS => Payload::read(kind, body).map(Self::Direct),
-            CLAIM_KINDS => Standing::read(kind, body).map(Self::Claim),
+            CLAIM_KINDS => ClaimMessage::read(kind, body).map(Self::Claim),
             _ => Err(ReadError::Unknown),
         }
     }
@@ -85,7 +85,10 @@ impl<A: Address> Membership<A> {
             }
             Message::Join(message) => self.on_join_message(message, source, reply),
             Message::Direct(payload) => self.on_payload(payload, source, reply),
-            Message::Claim(standing) => {
+            Message::Claim(ClaimMessage::Rank(rank)) => {
+                reply.own_record |= self.claim.on_rank(&mut self.state, rank, source.protection);
+            }
+            Message::Claim(ClaimMessage::Standing(standing)) => {
                 let filtered = if self.is_signed() {
                     self.filter_standing(standing, reply)
                 } else {

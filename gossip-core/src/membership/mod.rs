@@ -54,6 +54,7 @@
 //! Such an attacker can still:
 //!
 //! - redirect a member's traffic to a false address for one RTT, or for up to 64 s if a process there responds;
+//! - make a member give up its id, but in plaintext only during its first 60 probe intervals in the cluster;
 //! - take over the id of a departed member, or make a leave look like a crash;
 //! - make all nodes suspect a live member until it refutes, by naming two live accusers;
 //! - delay failure detection by lying as a relay;
@@ -139,7 +140,7 @@ impl<A: Address> Membership<A> {
         Box::new(Self {
             detector: FailureDetector::new(now, &config, entropy, table.secret),
             replication: Replication::new(entropy, Set::Members),
-            claim: OwnClaim::new(entropy),
+            claim: OwnClaim::new(now, entropy),
             seeds: Seeds::new(now, &config, entropy),
             payload_limits: RateLimiter::new(),
             recent_payloads: DedupCache::default(),
@@ -168,6 +169,10 @@ impl<A: Address> Membership<A> {
 
     pub(crate) fn detector(&self) -> &FailureDetector {
         &self.detector
+    }
+
+    pub(crate) fn conflict_winner(&self) -> Option<&A> {
+        self.claim.conflict_winner()
     }
 
     pub(crate) fn is_unreachable(&self) -> bool {

@@ -120,6 +120,8 @@ pub(crate) enum Notice<'a> {
     Joined { seed: NodeId, keys: KeysStatus },
     /// This node has begun a new generation.
     NewGeneration,
+    /// This node has drawn a new id, and `old` belongs to another process.
+    NewId { old: NodeId },
     /// This process was paused, so timeouts on other members should be extended by this duration.
     Paused(Duration),
     /// The application wants this node to leave. This notice may repeat.

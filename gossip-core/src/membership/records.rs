@@ -80,6 +80,9 @@ impl<A: Address> Membership<A> {
             return;
         }
         if *id == own.id {
+            reply.is_for_duplicate |= source.sender == state.table.local().short
+                && claim.incarnation.nonce != own.incarnation().nonce
+                && claim.address != own.claim.address;
             let condition = self.condition();
             reply.own_record |= self.claim.on_record(&mut self.state, claim, accusation, condition);
             return;

@@ -90,6 +90,11 @@ impl<A: Address> Membership<A> {
                 protocols.notify(self, Notice::Annotated { id, annotation });
             }
             Effect::RestartLeaveTimeout => self.claim.restart_leave_timeout(&self.state),
+            Effect::ChangeId { winner } => {
+                if let Some(change_id) = self.claim.change_id() {
+                    change_id(self, protocols, &winner);
+                }
+            }
             Effect::Stop => self.stop(protocols, false),
             Effect::Leave => {
                 self.drain_effects(protocols);

@@ -4,7 +4,7 @@
 use crate::journal::message::BroadcastMessage;
 use crate::keys::message::KeysMessage;
 use crate::member::message::{MemberMessage, Record};
-use crate::membership::claim::message::Standing;
+use crate::membership::claim::message::ClaimMessage;
 use crate::membership::detector::message::DetectorMessage;
 use crate::membership::direct::message::Payload;
 use crate::membership::join::message::JoinMessage;
@@ -30,7 +30,7 @@ pub(crate) enum Message<'a, A> {
     Repair(Set, RepairMessage<'a>),
     Join(JoinMessage),
     Direct(Payload<'a>),
-    Claim(Standing),
+    Claim(ClaimMessage),
     Store(KeysMessage<'a>),
     Broadcast(BroadcastMessage<'a>),
     Query(QueryMessage<'a>),
@@ -51,7 +51,7 @@ impl<'a, A: Address> Message<'a, A> {
             }
             JOIN_KINDS => JoinMessage::read(kind, body).map(Self::Join),
             DIRECT_KINDS => Payload::read(kind, body).map(Self::Direct),
-            CLAIM_KINDS => Standing::read(kind, body).map(Self::Claim),
+            CLAIM_KINDS => ClaimMessage::read(kind, body).map(Self::Claim),
             KEY_KINDS => KeysMessage::read(kind, body).map(Self::Store),
             BROADCAST_KINDS => BroadcastMessage::read(kind, body).map(Self::Broadcast),
             QUERY_KINDS => QueryMessage::read(kind, body).map(Self::Query),

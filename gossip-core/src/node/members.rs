@@ -97,6 +97,21 @@ impl<A: Address> Node<A> {
     pub fn is_stopped(&self) -> bool {
         self.membership.state.is_stopped
     }
+
+    /// Lets this node draw a new id if it loses an [id conflict](crate::LocalEvent::Conflict), instead of stopping.
+    ///
+    /// Call this if the id is random, and the node has no [seat](crate::lease::Seat). The node keeps its metadata,
+    /// keys and subscriptions, and emits [`LocalEvent::IdChanged`](crate::LocalEvent::IdChanged). This has no effect in
+    /// signed mode, or with [`OnConflict::Stop`](crate::OnConflict::Stop).
+    pub fn allow_new_id(&mut self) {
+        self.membership.allow_new_id();
+    }
+
+    /// Returns the address of the process that has kept this node's id, if the node has stopped for that reason.
+    #[must_use]
+    pub fn conflict_winner(&self) -> Option<&A> {
+        self.membership.conflict_winner()
+    }
 }
 
 /// **Members**: this node's current view of the member list.

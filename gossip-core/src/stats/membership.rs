@@ -3,8 +3,8 @@
 use super::counters::{counters, message_counters};
 use crate::wire::kind::{
     ACK, ADVERTS, DIGESTS, INDIRECT_ACK, JOIN, KEY_ADVERTS, KEY_DIGESTS, KEY_ROOTS, KEY_SYNC,
-    KEY_SYNC_END, NACK, PAYLOAD, PING, PING_REQUEST, RECORD, ROOTS, SEQUENCED_PAYLOAD, STANDING,
-    SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
+    KEY_SYNC_END, NACK, PAYLOAD, PING, PING_REQUEST, RANK, RECORD, ROOTS, SEQUENCED_PAYLOAD,
+    STANDING, SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
 };
 
 counters! {
@@ -56,6 +56,8 @@ message_counters! {
     ClaimMessages {
         /// Messages that give the sender's view of the receiver.
         standing = STANDING,
+        /// Replies to another process with the same id.
+        rank = RANK,
     }
 }
 

@@ -65,7 +65,7 @@ pub(crate) struct Outbox<A> {
     pub(crate) unverified: Unverified,
     /// When the driver last drained the outbox, or a datagram entered the empty one.
     pub(crate) last_drained: Instant,
-    own: ShortId,
+    pub(crate) own: ShortId,
     /// Queues a datagram of topics, and returns whether there was room.
     push_broadcast: fn(&mut Self, Outgoing<A>) -> bool,
     /// Number of copies that have overtaken others since `broadcasts` was empty.

@@ -117,6 +117,8 @@ pub(crate) struct Reply {
     pub(crate) involves_protocols: bool,
     /// Whether the source should receive this node's own record.
     pub(crate) own_record: bool,
+    /// Whether the source has shown itself to be another process with this node's id.
+    pub(crate) is_for_duplicate: bool,
     /// Whether the claimed sender has been pinged in response.
     pub(crate) has_pinged: bool,
     /// The sender, and its own claim as it last showed it in this datagram or frame.

@@ -55,6 +55,7 @@ pub(crate) const SEQUENCED_PAYLOAD: u8 = DIRECT_KINDS | 1;
 /// The receiver's own claim.
 pub(crate) const CLAIM_KINDS: u8 = 0x70;
 pub(crate) const STANDING: u8 = CLAIM_KINDS;
+pub(crate) const RANK: u8 = CLAIM_KINDS + 1;
 
 /// Replicated keys.
 pub(crate) const KEY_KINDS: u8 = 0x80;

@@ -1,7 +1,7 @@
 //! Passes the events of a node to the invariant checks, its leases, its application and the log.
 
 use gossip_core::events::LocalEvent;
-use gossip_core::{Event, Member, MemberEvent, Status};
+use gossip_core::{Event, Member, MemberEvent, NodeId, Status};
 
 use super::{NodesWithId, Sim};
 use crate::host::State;
@@ -97,6 +97,7 @@ impl Sim {
             {
                 self.views.on_stop(index);
             }
+            Event::Local(LocalEvent::IdChanged { old, new }) => self.change_id(index, *old, *new),
             Event::Lagged { .. } => self.resync_view(index),
             Event::Key(_) => self.check_key_event(index, event),
             Event::Topic(_) => self.check_topic_event(index, event),
@@ -150,7 +151,21 @@ impl Sim {
         member.epoch() >= self.hosts[subject].local.epoch
     }
 
-    /// Rebuilds a node's view from its member list, after its event queue has overflowed.
+    /// Records that a node has drawn a new id, which it also keeps across restarts.
+    fn change_id(&mut self, index: usize, old: NodeId, new: NodeId) {
+        self.hosts[index].local.id = new;
+        self.nodes_by_id.insert(new, NodesWithId { first: index, last: index });
+        let holders = Vec::from_iter((0..self.len()).filter(|other| self.id(*other) == old));
+        match holders.first().zip(holders.last()) {
+            Some((&first, &last)) => self.nodes_by_id.insert(old, NodesWithId { first, last }),
+            None => self.nodes_by_id.remove(&old),
+        };
+        for observer in 0..self.len() {
+            self.resync_view(observer);
+        }
+    }
+
+    /// Rebuilds a node's view from its member list.
     fn resync_view(&mut self, index: usize) {
         if let Some(checks) = &mut self.checks {
             checks.reset(index);

@@ -38,6 +38,7 @@ pub(crate) mod history;
 mod index;
 pub(crate) mod limit;
 mod merge;
+mod new_id;
 mod replica;
 pub(crate) mod reserved;
 pub(crate) mod saved;

@@ -1,28 +1,43 @@
 //! Conflicts: earlier generations of this node, and other processes that claim its id.
 //!
-//! A claim alone never stops this node. The node supersedes it with a greater one, and pings the *duplicate*, the other
-//! process, to report the conflict if it responds. Each such exchange is a *round*, and consecutive rounds back off.
+//! A claim alone never costs this node its id. The node pings the *duplicate*, the process at the claim's address,
+//! which replies with its [rank](super::rank). If that is greater, the node *yields*: it draws a new id or stops.
+//! Otherwise it supersedes the claim, so that the duplicate pings it in turn. Each such exchange is a *round*, and
+//! consecutive rounds that settle nothing back off.
 //!
 //! | Greater claim | Likely origin | Reaction |
 //! | --- | --- | --- |
-//! | this node's address, or phase left | an earlier run, or a forgery | supersede it |
-//! | same generation, foreign address | a copy of this process's memory | supersede it, and ping the address |
-//! | other generation, other address | a process with the same id | ping the address, then supersede it or stop |
+//! | this node's address, or leaving or left | an earlier run, or a forgery | supersede it |
+//! | same generation, other address | a copy of this process's memory | supersede it, and ping the address |
+//! | other generation, other address | a process with the same id | ping the address, then supersede it or yield |
 //!
-//! The node pings only if the claim names another address, and its phase is not left.
+//! In plaintext, anyone can forge a claim and state a rank. An established node therefore yields only if the rank is
+//! encrypted, the claim is signed, or [`OnConflict::Stop`] says that all senders are trusted.
+//!
+//! # Duplicates without ranks
+//!
+//! Release 0.1.4 only acks the ping, and may stop as soon as its own ping is acked. A node yields to such a duplicate
+//! only if it is clearly the *newcomer*. It then acks none of the duplicate's pings, and yields once the duplicate has
+//! outlived every round that could have stopped it.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::message::RankReply;
+use super::new_id::ChangeId;
 use super::{OwnClaim, own_incarnation};
+use crate::member::Phase;
 use crate::membership::context::State;
 use crate::membership::effect::Effect;
-use crate::transport::draft::{DetectorDraft, Draft};
+use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft};
 use crate::util::backoff::Backoff;
+use crate::wire::Protection;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 
-/// Number of pings to a duplicate.
+/// Number of pings to a silent duplicate.
 const MAX_PINGS: u8 = 4;
+
+/// Number of probe intervals within which an established process notices a newcomer with its id.
+const NEWCOMER_INTERVALS: u32 = 5;
 
 /// Longest gap between two rounds that count as consecutive.
 const ROUND_WINDOW: Duration = Duration::from_mins(10);
@@ -40,9 +55,6 @@ const ROUNDS_TO_CONFIRM: u32 = 4;
 /// Time between two reports of a conflict.
 const REPORT_INTERVAL: Duration = Duration::from_hours(1);
 
-/// Number of former addresses that a node recognises as its own.
-const FORMER_ADDRESSES: usize = 4;
-
 /// Duplicates of this node, and the claims that this node has yet to supersede.
 #[derive(Clone, Debug)]
 pub(super) struct Conflicts<A> {
@@ -57,7 +69,12 @@ pub(super) struct Conflicts<A> {
     /// Whether a duplicate has answered in one of these rounds.
     is_confirmed: bool,
     reported_at: Option<Instant>,
-    former_addresses: Vec<A>,
+    /// Whether this node had only just joined when it first learned of a duplicate.
+    is_newcomer: Option<bool>,
+    /// Set if this node may draw a new id.
+    pub(super) change_id: Option<ChangeId<A>>,
+    /// The address of the process for which this node has stopped.
+    pub(super) winner: Option<A>,
 }
 
 /// Another process that claims this node's id and may be live.
@@ -68,6 +85,8 @@ struct Duplicate<A> {
     nonce: u32,
     pings: u8,
     next_ping: Instant,
+    /// The round ends after this many pings.
+    max_pings: u8,
 }
 
 impl<A> Conflicts<A> {
@@ -80,8 +99,15 @@ impl<A> Conflicts<A> {
             last_round_at: Instant::ORIGIN,
             is_confirmed: false,
             reported_at: None,
-            former_addresses: Vec::new(),
+            is_newcomer: None,
+            change_id: None,
+            winner: None,
         }
+    }
+
+    /// Forgets all that concerns the previous id.
+    pub(super) fn reset(&mut self) {
+        *self = Self { change_id: self.change_id, ..Self::new() };
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
@@ -92,12 +118,9 @@ impl<A> Conflicts<A> {
     pub(super) fn postpone(&mut self, pause: Duration) {
         if let Some(duplicate) = &mut self.duplicate {
             duplicate.next_ping = duplicate.next_ping + pause;
+            // A reply that has waited out the pause may be from a process that has yielded since.
+            duplicate.nonce = duplicate.nonce.wrapping_add(1);
         }
-    }
-
-    pub(super) fn add_former_address(&mut self, address: A) {
-        self.former_addresses.truncate(FORMER_ADDRESSES - 1);
-        self.former_addresses.insert(0, address);
     }
 
     /// Returns the backoff before this node supersedes a duplicate.
@@ -165,9 +188,6 @@ impl<A: Address> OwnClaim<A> {
         other: Incarnation,
         address: &A,
     ) {
-        if self.conflicts.former_addresses.contains(address) {
-            return self.supersede(state, other);
-        }
         let at = state.now + self.conflicts.backoff(state.now);
         if self.conflicts.pending.is_none() {
             self.conflicts.count_round(state.now);
@@ -183,16 +203,27 @@ impl<A: Address> OwnClaim<A> {
         incarnation: Incarnation,
         address: A,
     ) {
+        self.conflicts.is_newcomer.get_or_insert(self.seniority.tenure(state.now).is_zero());
         let known = self.conflicts.duplicate.as_ref();
         let is_new =
             known.is_none_or(|known| known.incarnation.generation() < incarnation.generation());
         let is_obsolete = self.conflicts.pending.is_some_and(|(_, pending)| pending > incarnation);
         if is_new && !is_obsolete {
-            let nonce = self.rng.next_u32();
-            let duplicate =
-                Duplicate { incarnation, address, nonce, pings: 0, next_ping: state.now };
-            self.conflicts.duplicate = Some(duplicate);
+            let nonce = self.draw_nonce(state);
+            self.conflicts.duplicate = Some(Duplicate {
+                incarnation,
+                address,
+                nonce,
+                pings: 0,
+                next_ping: state.now,
+                max_pings: MAX_PINGS,
+            });
         }
+    }
+
+    /// Returns a random number that also differs between copies of this process's memory, by their addresses.
+    pub(super) fn draw_nonce(&mut self, state: &State<A>) -> u32 {
+        self.rng.next_u32() ^ state.table.address_hash(&state.table.local_claim().address) as u32
     }
 
     /// Handles a ping. Returns whether it is this node's own ping to a duplicate, looped back: the address leads to
@@ -203,24 +234,86 @@ impl<A: Address> OwnClaim<A> {
         true
     }
 
-    /// Handles an ack that matches no probe. Returns whether it came from the duplicate, which is then confirmed.
+    /// Handles a ping from a duplicate. Returns the reply, unless this node is leaving, which frees its id for a
+    /// successor.
+    pub(crate) fn on_duplicate_ping(&mut self, state: &State<A>, echo: u32) -> Option<ClaimDraft> {
+        if state.table.local_claim().phase != Phase::Up {
+            return None;
+        }
+        let limit = state.config.detector.probe_interval * NEWCOMER_INTERVALS;
+        self.conflicts.is_newcomer.get_or_insert(self.seniority.tenure(state.now) < limit);
+        let reply = RankReply { echo, rank: self.rank(state) };
+        // An ack could stop a duplicate without ranks.
+        Some(ClaimDraft::Rank { reply, with_ack: !self.is_newcomer(state) })
+    }
+
+    fn is_newcomer(&self, state: &State<A>) -> bool {
+        self.conflicts.is_newcomer == Some(true) && self.seniority.is_young(state)
+    }
+
+    /// Handles an ack that matches no probe. Returns whether it came from the duplicate, which then has no rank.
     pub(crate) fn on_duplicate_ack(&mut self, state: &mut State<A>, nonce: u32) -> bool {
         let Some(duplicate) = self.conflicts.take_duplicate(nonce) else { return false };
-        self.conflicts.count_round(state.now);
-        self.end_round(state, duplicate, true);
+        // A duplicate that this node has superseded may be about to stop.
+        if !self.is_newcomer(state) || duplicate.incarnation < own_incarnation(state) {
+            self.end_round(state, duplicate, true);
+        } else if duplicate.pings > MAX_PINGS + 1 {
+            self.give_up_id(state, duplicate.address);
+        } else {
+            // A round that the duplicate began before its claim became the greater one can still stop it.
+            self.conflicts.duplicate = Some(Duplicate { max_pings: 2 * MAX_PINGS, ..duplicate });
+        }
         true
     }
 
-    /// Reports a confirmed duplicate, and supersedes its claim after a backoff, unless this node stops.
-    fn end_round(&mut self, state: &mut State<A>, duplicate: Duplicate<A>, is_confirmed: bool) {
-        self.conflicts.is_confirmed |= is_confirmed;
+    /// Handles the rank of a duplicate. Returns whether the sender should receive this node's record.
+    pub(crate) fn on_rank(
+        &mut self,
+        state: &mut State<A>,
+        RankReply { echo, rank: theirs }: RankReply,
+        protection: Protection,
+    ) -> bool {
+        let Some(duplicate) = self.conflicts.take_duplicate(echo) else { return false };
+        let ours = self.rank(state);
+        let is_trusted = protection != Protection::Plain
+            || state.table.proofs.is_some()
+            || state.config.on_conflict == OnConflict::Stop;
+        if theirs > ours && (is_trusted || !ours.is_established(state)) {
+            self.give_up_id(state, duplicate.address);
+            return false;
+        }
+        let incarnation = duplicate.incarnation;
+        let is_copy = incarnation.generation() == own_incarnation(state).generation();
+        if is_copy || theirs.is_established(state) {
+            self.end_round(state, duplicate, true);
+        } else {
+            // The duplicate will yield, and shares no state with this node. A report would cost this node its leases.
+            self.supersede(state, incarnation);
+        }
+        own_incarnation(state) > incarnation
+    }
+
+    /// Leaves the id to the process at `address`.
+    fn give_up_id(&mut self, state: &mut State<A>, address: A) {
+        let may_continue = state.config.on_conflict != OnConflict::Stop
+            && state.table.local_claim().phase == Phase::Up;
+        let mut cx = state.cx();
+        cx.emit(Event::Local(LocalEvent::Conflict { address: address.clone() }));
+        if may_continue && self.conflicts.change_id.is_some() {
+            cx.push(Effect::ChangeId { winner: address });
+        } else {
+            self.conflicts.winner = Some(address);
+            cx.push(Effect::Stop);
+        }
+    }
+
+    /// Reports a duplicate that has answered or persists, and supersedes its claim after a backoff.
+    fn end_round(&mut self, state: &mut State<A>, duplicate: Duplicate<A>, has_answered: bool) {
+        self.conflicts.count_round(state.now);
         let Duplicate { incarnation, address, .. } = duplicate;
-        if is_confirmed {
-            let stops = state.config.on_conflict == OnConflict::Stop;
-            self.report_conflict(state, address, stops);
-            if stops {
-                return;
-            }
+        if has_answered || self.conflicts.rounds >= ROUNDS_TO_CONFIRM {
+            self.conflicts.is_confirmed = true;
+            self.report_conflict(state, address);
         }
         if incarnation > own_incarnation(state) {
             let at = state.now + self.conflicts.backoff(state.now);
@@ -228,16 +321,12 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Reports a conflict, but not more than once an hour.
-    pub(super) fn report_conflict(&mut self, state: &mut State<A>, address: A, stops: bool) {
+    /// Reports a conflict in which this node keeps its id, but not more than once an hour.
+    pub(super) fn report_conflict(&mut self, state: &mut State<A>, address: A) {
         let recent = |at: Instant| state.now.saturating_duration_since(at) < REPORT_INTERVAL;
-        if stops || !self.conflicts.reported_at.is_some_and(recent) {
+        if !self.conflicts.reported_at.is_some_and(recent) {
             self.conflicts.reported_at = Some(state.now);
-            let mut cx = state.cx();
-            cx.emit(Event::Local(LocalEvent::Conflict { address }));
-            if stops {
-                cx.push(Effect::Stop);
-            }
+            state.cx().emit(Event::Local(LocalEvent::Conflict { address }));
         }
     }
 
@@ -247,10 +336,12 @@ impl<A: Address> OwnClaim<A> {
         }
         let due = |duplicate: &mut Duplicate<A>| duplicate.next_ping <= state.now;
         let Some(mut duplicate) = self.conflicts.duplicate.take_if(due) else { return };
-        debug_assert!(duplicate.pings <= MAX_PINGS, "the last ping ends the round");
-        if duplicate.pings == MAX_PINGS {
-            self.conflicts.count_round(state.now);
-            return self.end_round(state, duplicate, self.conflicts.rounds >= ROUNDS_TO_CONFIRM);
+        // The duplicate may be this node's successor, which a greater claim would only disturb.
+        if state.table.local_claim().phase != Phase::Up {
+            return;
+        }
+        if duplicate.pings == duplicate.max_pings {
+            return self.end_round(state, duplicate, false);
         }
         duplicate.pings += 1;
         duplicate.next_ping = state.now + state.config.detector.probe_timeout;

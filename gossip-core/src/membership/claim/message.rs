@@ -1,11 +1,27 @@
-//! The standing message, which tells a node how a peer sees it.
+//! The messages about a node's own claim: how a peer sees it, and the rank of another process with its id.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Incarnation;
 use crate::member::{Level, Member, Phase};
-use crate::wire::kind::STANDING;
+use crate::wire::kind::{RANK, STANDING};
 use crate::wire::{ReadError, take};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClaimMessage {
+    Standing(Standing),
+    Rank(RankReply),
+}
+
+impl ClaimMessage {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
+        match kind {
+            STANDING => take(body).map(Self::Standing),
+            RANK => take(body).map(Self::Rank),
+            _ => Err(ReadError::Unknown),
+        }
+    }
+}
 
 /// The receiver's *standing*: the sender's view of it. At most 22 bytes, so that it fits where a record with its
 /// address and metadata may not.
@@ -26,11 +42,24 @@ impl Standing {
             accused: member.current_accusation().map(|accusation| accusation.level),
         }
     }
+}
 
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
-        match kind {
-            STANDING => take(body),
-            _ => Err(ReadError::Unknown),
-        }
-    }
+/// The reply to a ping from another process with the same id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RankReply {
+    /// The nonce of the ping.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) echo: u32,
+    pub(crate) rank: Rank,
+}
+
+/// The precedence of a process among those with its id. The fields compare in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Rank {
+    /// Milliseconds for which members have answered the process at its address.
+    pub(crate) tenure: u64,
+    /// Milliseconds since its start.
+    pub(crate) uptime: u64,
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) nonce: u32,
 }

@@ -1,12 +1,15 @@
 //! This node's own claim: updating it, defending it, and leaving.
 //!
 //! The node overrides every false statement about itself with a greater claim. `refute` handles accusations, `conflict`
-//! handles greater claims for its id, and `leave` handles a graceful leave.
+//! handles greater claims for its id, and `leave` handles a graceful leave. If another process has the id, `rank`
+//! decides which one keeps it, and `new_id` moves the other to a new one.
 
 mod conflict;
 pub(crate) mod encode;
 mod leave;
 pub(crate) mod message;
+mod new_id;
+mod rank;
 mod refute;
 #[cfg(test)]
 mod tests;
@@ -16,6 +19,8 @@ use core::time::Duration;
 use conflict::Conflicts;
 use leave::LeaveStage;
 use message::Standing;
+use new_id::ChangeId;
+use rank::Seniority;
 use refute::FlapDamping;
 
 use super::context::State;
@@ -42,6 +47,7 @@ pub(crate) struct OwnClaim<A> {
     rng: Rng,
     leave_stage: Option<LeaveStage>,
     conflicts: Conflicts<A>,
+    seniority: Seniority,
     damping: FlapDamping,
     /// When this node last reported an accusation to the application.
     reported_at: Option<Instant>,
@@ -51,16 +57,35 @@ pub(crate) struct OwnClaim<A> {
 }
 
 impl<A: Address> OwnClaim<A> {
-    pub(crate) fn new(entropy: &[u8; 32]) -> Self {
+    pub(crate) fn new(now: Instant, entropy: &[u8; 32]) -> Self {
         Self {
             rng: Rng::new(entropy, "own"),
             leave_stage: None,
             conflicts: Conflicts::new(),
+            seniority: Seniority::new(now),
             damping: FlapDamping::default(),
             reported_at: None,
             pending_meta: None,
             generation_started_at: None,
         }
+    }
+
+    /// Records that a member has answered this node.
+    pub(crate) fn on_ack(&mut self, state: &State<A>) {
+        // The cluster lists an unreachable node as dead, although it answers its pings.
+        if !self.is_unreachable(state) {
+            self.seniority.on_ack(state);
+        }
+    }
+
+    /// Returns the function that gives this node a new id, if it may have one.
+    pub(crate) fn change_id(&self) -> Option<ChangeId<A>> {
+        self.conflicts.change_id
+    }
+
+    /// Returns the address of the process to which this node has left its id by stopping.
+    pub(crate) fn conflict_winner(&self) -> Option<&A> {
+        self.conflicts.winner.as_ref()
     }
 
     pub(crate) fn set_address(&mut self, state: &mut State<A>, address: A) {
@@ -138,7 +163,7 @@ impl<A: Address> OwnClaim<A> {
             return accusation
                 .is_some_and(|accusation| self.on_accusation(state, accusation, condition));
         }
-        if claim.address == ours.address || claim.phase == Phase::Left {
+        if claim.address == ours.address || claim.phase != Phase::Up {
             // An earlier generation of this node, whose clock went back, or a forgery.
             self.supersede(state, theirs);
         } else if theirs.generation() == ours.incarnation.generation() {
@@ -198,7 +223,7 @@ impl<A: Address> OwnClaim<A> {
         let Some(next) = next else {
             state.stats.local.unrefutable += 1;
             let address = state.table.local_claim().address.clone();
-            return self.report_conflict(state, address, false);
+            return self.report_conflict(state, address);
         };
         let before = state.table.local_claim().address.clone();
         state.table.claim(state.now, |claim| {
@@ -206,7 +231,7 @@ impl<A: Address> OwnClaim<A> {
             change(claim);
         });
         if state.table.local_claim().address != before {
-            self.conflicts.add_former_address(before);
+            self.seniority.on_move(state.now);
         }
         state.cx().push(Effect::SpreadOwn);
     }

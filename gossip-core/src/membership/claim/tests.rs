@@ -1,12 +1,14 @@
 //! Unit tests of refutations, conflicts and leaving.
 
+mod ranks;
+
 use alloc::vec;
 use alloc::vec::Vec;
 
 use super::*;
 use crate::member::{Level, Status};
 use crate::membership::testing::{World, claim, id};
-use crate::transport::draft::{DetectorDraft, Draft};
+use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft};
 use crate::{Config, Epoch, Event, LocalEvent, NodeId, OnConflict};
 
 /// The condition of a healthy node.
@@ -55,7 +57,7 @@ fn accusation(incarnation: Incarnation, level: Level) -> Accusation {
 #[test]
 fn accusation_is_refuted_once() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let before = own(&world);
     let suspect = accusation(before, Level::Suspect);
     assert!(hear(&mut claim, &mut world, before, 0, Some(&suspect)));
@@ -72,7 +74,7 @@ fn accusation_is_refuted_once() {
 #[test]
 fn accusations_are_reported_once_per_interval() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let mut reports = Vec::new();
     for level in [Level::Suspect, Level::Dead, Level::Dead, Level::Suspect] {
         let accused = own(&world);
@@ -87,7 +89,7 @@ fn accusations_are_reported_once_per_interval() {
 #[test]
 fn larger_claim_of_this_generation_is_superseded() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let larger = Incarnation { number: 41, ..own(&world) };
     assert!(hear(&mut claim, &mut world, larger, 9, None));
     assert_eq!(world.effects(), [Effect::SpreadOwn]);
@@ -97,7 +99,7 @@ fn larger_claim_of_this_generation_is_superseded() {
 #[test]
 fn earlier_generation_at_own_address_is_superseded() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let earlier = Incarnation { epoch: Epoch::new(7).unwrap(), nonce: 5, number: 3 };
     assert!(hear(&mut claim, &mut world, earlier, 0, None));
     assert_eq!(own(&world).epoch, Epoch::new(8).unwrap());
@@ -122,6 +124,20 @@ fn run_conflict(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> 
     done
 }
 
+/// Returns the claim of a node that members have answered for this many seconds.
+fn member_for(world: &mut World, seconds: u32) -> OwnClaim<u32> {
+    let mut claim = OwnClaim::new(world.now, &[1; 32]);
+    for _ in 0..seconds {
+        claim.on_ack(world);
+        world.wait(1_000);
+    }
+    claim
+}
+
+fn acks_duplicate(claim: &mut OwnClaim<u32>, world: &World) -> bool {
+    matches!(claim.on_duplicate_ping(world, 1), Some(ClaimDraft::Rank { with_ack: true, .. }))
+}
+
 fn generation(epoch: u64) -> Incarnation {
     Incarnation { epoch: Epoch::new(epoch).unwrap(), nonce: 5, number: 3 }
 }
@@ -129,7 +145,7 @@ fn generation(epoch: u64) -> Incarnation {
 #[test]
 fn silent_duplicate_is_superseded() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     assert!(!hear(&mut claim, &mut world, generation(7), 9, None));
     let done = run_conflict(&mut claim, &mut world, false);
     let target_tag = world.table.target_tag(&id(0), generation(7));
@@ -140,9 +156,9 @@ fn silent_duplicate_is_superseded() {
 }
 
 #[test]
-fn live_duplicate_is_reported_hourly_and_superseded() {
+fn duplicate_without_a_rank_is_reported_hourly_and_superseded() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = member_for(&mut world, 1);
     let mut reports = Vec::new();
     let start = world.now;
     for epoch in (7..).step_by(5).take(200) {
@@ -159,21 +175,46 @@ fn live_duplicate_is_reported_hourly_and_superseded() {
 }
 
 #[test]
-fn live_duplicate_stops_the_node_if_configured() {
+fn member_does_not_stop_for_a_duplicate_without_a_rank() {
     let config = Config::lan().with(|config| config.on_conflict = OnConflict::Stop);
     let mut world = World::new(config, 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = member_for(&mut world, 1);
+    hear(&mut claim, &mut world, generation(7), 9, None);
+    let done = run_conflict(&mut claim, &mut world, true);
+    assert_eq!((done.last(), world.reported()), (Some(&Effect::SpreadOwn), vec![conflict()]));
+    assert!(acks_duplicate(&mut claim, &world), "the ack lets the duplicate stop");
+}
+
+#[test]
+fn newcomer_stops_once_a_duplicate_without_a_rank_has_outlived_its_round() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = member_for(&mut world, 1);
     let before = own(&world);
+    assert!(!acks_duplicate(&mut claim, &world), "an ack could stop the duplicate");
+    let heard = world.now;
     hear(&mut claim, &mut world, generation(7), 9, None);
     let done = run_conflict(&mut claim, &mut world, true);
     assert_eq!((done.last(), world.reported()), (Some(&Effect::Stop), vec![conflict()]));
-    assert_eq!(own(&world), before);
+    assert_eq!(world.now, heard + world.config.detector.probe_timeout * 5);
+    assert_eq!((own(&world), claim.conflict_winner()), (before, Some(&9)));
+}
+
+#[test]
+fn newcomer_keeps_the_id_of_a_duplicate_without_a_rank_that_stops() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = member_for(&mut world, 0);
+    hear(&mut claim, &mut world, generation(7), 9, None);
+    claim.on_timeout(&mut world);
+    let (.., nonce) = duplicate_ping(&world.effects()[0]).unwrap();
+    assert!(claim.on_duplicate_ack(&mut world, nonce));
+    let done = run_conflict(&mut claim, &mut world, false);
+    assert_eq!((done.last(), world.reported()), (Some(&Effect::SpreadOwn), vec![]));
 }
 
 #[test]
 fn unreachable_duplicates_are_reported() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     for epoch in [7, 9, 11, 13] {
         hear(&mut claim, &mut world, generation(epoch), 9, None);
         run_conflict(&mut claim, &mut world, false);
@@ -184,7 +225,7 @@ fn unreachable_duplicates_are_reported() {
 #[test]
 fn copy_of_this_process_is_reported() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let before = own(&world);
     assert!(hear(&mut claim, &mut world, Incarnation { number: 7, ..before }, 9, None));
     let done = run_conflict(&mut claim, &mut world, true);
@@ -195,18 +236,20 @@ fn copy_of_this_process_is_reported() {
 #[test]
 fn claim_at_former_address_is_not_a_conflict() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     claim.set_address(&mut world, 50);
     assert_eq!(world.effects(), [Effect::SpreadOwn]);
     let before = own(&world);
     hear(&mut claim, &mut world, Incarnation { number: 41, ..before }, 0, None);
-    assert_eq!(run_conflict(&mut claim, &mut world, false), [Effect::SpreadOwn]);
+    let done = run_conflict(&mut claim, &mut world, false);
+    assert_eq!((&done[0], own(&world).number), (&Effect::SpreadOwn, 42));
+    assert_eq!(world.reported(), []);
 }
 
 #[test]
 fn ping_that_loops_back_ends_the_conflict() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     hear(&mut claim, &mut world, generation(7), 9, None);
     claim.on_timeout(&mut world);
     let (.., nonce) = duplicate_ping(&world.effects()[0]).unwrap();
@@ -218,7 +261,7 @@ fn ping_that_loops_back_ends_the_conflict() {
 #[test]
 fn implausible_standing_changes_nothing() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let before = own(&world);
     let incarnation = Incarnation { epoch: Epoch::from_wire((1 << 48) - 1).unwrap(), ..before };
     let left = Standing { incarnation, left: true, accused: None };
@@ -229,7 +272,7 @@ fn implausible_standing_changes_nothing() {
 #[test]
 fn leaver_waits_for_acks_of_both_stages() {
     let mut world = World::new(Config::lan(), 30);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     claim.leave(&mut world, false);
     for (status, last) in [(Status::Leaving, false), (Status::Left, true)] {
         assert_eq!(world.table.local().member.status(), status);
@@ -261,7 +304,7 @@ fn acknowledge(
 #[test]
 fn acks_of_other_leavers_do_not_count() {
     let mut world = World::new(Config::lan(), 60);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     claim.leave(&mut world, false);
     let pings = world.effects();
     world.leave((1..=60).filter(|index| index % 15 != 0));
@@ -293,7 +336,7 @@ fn acks_of_other_leavers_do_not_count() {
 fn acks_of_leavers_count_if_all_members_leave() {
     let mut world = World::new(Config::lan(), 4);
     world.leave(1..=4);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     claim.leave(&mut world, false);
     let pings = world.effects();
     acknowledge(&mut claim, &mut world, &pings);
@@ -304,7 +347,7 @@ fn acks_of_leavers_count_if_all_members_leave() {
 fn leaver_gives_up_after_its_timeout() {
     for (is_draining, first_stage) in [(false, 3_000), (true, 4_600)] {
         let mut world = World::new(Config::lan(), 30);
-        let mut claim = OwnClaim::new(&[1; 32]);
+        let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
         let start = world.now;
         claim.leave(&mut world, is_draining);
         while world.table.local().member.claim.phase == Phase::Leaving {
@@ -324,7 +367,7 @@ fn leaver_gives_up_after_its_timeout() {
 fn standing_is_answered_like_a_record() {
     let dead = |incarnation| Standing { incarnation, left: false, accused: Some(Level::Dead) };
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let first = own(&world);
     assert!(claim.on_standing(&mut world, dead(first), HEALTHY));
     assert_eq!(world.effects(), [Effect::SpreadOwn]);
@@ -350,7 +393,7 @@ fn standing_is_answered_like_a_record() {
 #[test]
 fn metadata_change_is_deferred_while_cut_off() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     let before = own(&world);
     let cut_off = LocalCondition { is_cut_off: true, ..HEALTHY };
     claim.set_meta(&mut world, b"one", cut_off);
@@ -366,7 +409,7 @@ fn metadata_change_is_deferred_while_cut_off() {
 #[test]
 fn healthy_node_never_delays_refutations() {
     let mut world = World::new(Config::lan(), 3);
-    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
     for _ in 0..20 {
         let dead = accusation(own(&world), Level::Dead);
         let accused = own(&world);
@@ -379,7 +422,7 @@ fn healthy_node_never_delays_refutations() {
 fn death_after_losing_the_last_peer_is_no_flap() {
     let refutations = |has_lost_its_peer, peers| {
         let mut world = World::new(Config::lan(), peers);
-        let mut claim = OwnClaim::new(&[1; 32]);
+        let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
         if has_lost_its_peer {
             claim.on_last_peer_dead();
         }

@@ -61,6 +61,12 @@ impl<A: Address> Membership<A> {
             reply.own_record = true;
             return;
         }
+        if self.is_duplicate(source) {
+            if let Some(draft) = self.claim.on_duplicate_ping(&self.state, ping.nonce) {
+                self.cx().respond(source, reply, Draft::Claim(draft));
+            }
+            return;
+        }
         if ping.ring != Ping::BACK {
             self.claim.on_reached(self.state.now);
         }
@@ -104,6 +110,14 @@ impl<A: Address> Membership<A> {
             self.on_digests(protocols, id, ping.digest, ping.keys);
         }
         self.cx().respond(source, reply, Draft::Detector(ack));
+    }
+
+    /// Returns whether the source uses this node's short id from another address, and no member shares that short id.
+    fn is_duplicate(&self, source: &Source<'_, A>) -> bool {
+        let table = &self.state.table;
+        source.sender == table.local().short
+            && *source.address != table.local_claim().address
+            && table.by_short(source.sender).is_some()
     }
 
     pub(crate) fn condition(&self) -> LocalCondition {
@@ -158,6 +172,7 @@ impl<A: Address> Membership<A> {
             }
             return;
         };
+        self.claim.on_ack(&self.state);
         let cx = &mut self.state.cx();
         self.detector.on_heard(cx, id);
         self.detector.on_reached(cx);

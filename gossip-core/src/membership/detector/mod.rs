@@ -147,6 +147,14 @@ impl FailureDetector {
         }
     }
 
+    /// Chooses the members to monitor again, because they follow from this node's id.
+    pub(crate) fn on_new_id<A: Address>(&mut self, cx: &Context<'_, A>) {
+        self.schedule = Schedule::new(cx.now, cx.config, &mut self.rng);
+        for slot in cx.table.live() {
+            self.schedule.on_change(cx, &mut self.rng, slot.member.id, true);
+        }
+    }
+
     /// Returns the RTT to a member, if this node monitors it and has measured one.
     pub(crate) fn rtt(&self, id: &NodeId) -> Option<Duration> {
         self.schedule.target(*id).rtt.smoothed()

@@ -14,6 +14,9 @@ impl<A: Address> Membership<A> {
         reply: &mut Reply,
     ) {
         match message {
+            // A welcome with its own id would tell the joiner that it is its own seed, and may found a cluster. With
+            // both records known, one process yields, and the join succeeds under a new id.
+            JoinMessage::Join(_) if reply.is_for_duplicate => reply.own_record = true,
             JoinMessage::Join(join) => {
                 // The joiner's record came with the same datagram. The joiner may also be this
                 // node itself, at another of its addresses.

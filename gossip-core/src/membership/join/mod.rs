@@ -154,6 +154,17 @@ impl<A: Address> Seeds<A> {
         }
     }
 
+    /// Joins through the process that has kept this node's previous id.
+    pub(crate) fn on_new_id(&mut self, cx: &mut Context<'_, A>, winner: &A) {
+        // A seed that has answered with that id may have been the winner.
+        self.aliases.clear();
+        if cx.table.live_count() == 0 {
+            // It may be the only way into the cluster, so the join must survive a loss.
+            remember_seed(&mut self.silent, winner);
+        }
+        cx.push(join_effect(winner, self.nonce));
+    }
+
     pub(crate) fn on_dead(&mut self, table: &Table<A>, id: &NodeId) {
         self.dead.add(table, table.departed_slots(), id);
     }

@@ -25,7 +25,7 @@ use crate::keys::store::sequence::KeyWriter;
 use crate::keys::store::{KeyMerge, OwnWriter, Store, WriterId};
 use crate::member::message::{MemberMessage, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
-use crate::membership::claim::message::Standing;
+use crate::membership::claim::message::{ClaimMessage, Rank, RankReply, Standing};
 use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
@@ -43,8 +43,8 @@ use crate::wire::keys::{
 use crate::wire::kind::{
     ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, IMPORT, IMPORT_STATUS,
     INDIRECT_ACK, JOIN, KEY, KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING,
-    PING_REQUEST, QUESTION, RECEIVED, RECORD, ROOTS, STABILITY_ANSWER, STABILITY_CHECK, STANDING,
-    SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
+    PING_REQUEST, QUESTION, RANK, RECEIVED, RECORD, ROOTS, STABILITY_ANSWER, STABILITY_CHECK,
+    STANDING, SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
 };
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
@@ -590,8 +590,16 @@ fn vector_standing() {
     let vector = include_str!("../../../tests/vectors/standing.hex");
     let standing =
         Standing { incarnation: incarnation(300), left: false, accused: Some(Level::Dead) };
-    let message = Message::Claim(standing);
+    let message = Message::Claim(ClaimMessage::Standing(standing));
     check_put(vector, STANDING, &standing, message);
+}
+
+#[test]
+fn vector_rank() {
+    let vector = include_str!("../../../tests/vectors/rank.hex");
+    let rank = Rank { tenure: 61_440, uptime: 65_536, nonce: 0xa4a3_a2a1 };
+    let reply = RankReply { echo: 0x4433_2211, rank };
+    check_put(vector, RANK, &reply, Message::Claim(ClaimMessage::Rank(reply)));
 }
 
 #[test]
@@ -696,7 +704,8 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Join(JoinMessage::Join(body)) => writer.put(JOIN, body),
         Message::Join(JoinMessage::Welcome(body)) => writer.put(WELCOME, body),
         Message::Direct(body) => writer.put(body.from.kind(), body),
-        Message::Claim(body) => writer.put(STANDING, body),
+        Message::Claim(ClaimMessage::Standing(body)) => writer.put(STANDING, body),
+        Message::Claim(ClaimMessage::Rank(body)) => writer.put(RANK, body),
         Message::Store(KeysMessage::Key(record)) => writer.put(KEY, record),
         Message::Store(KeysMessage::Want(body)) => writer.put(KEY_WANT, body),
         Message::Store(KeysMessage::History(body)) => writer.put(HISTORY, body),
@@ -738,7 +747,7 @@ fn every_message<'a>(
     flag: bool,
     record: &Record<SocketAddr, &'static [u8]>,
     bytes: &'a [u8],
-) -> [Message<'a, SocketAddr>; 38] {
+) -> [Message<'a, SocketAddr>; 39] {
     let id = record.id;
     let record_incarnation = record.claim.incarnation;
     let mut record: Record<SocketAddr, &'a [u8]> = record.clone();
@@ -844,11 +853,15 @@ fn every_message<'a>(
                 digests: [digest.to_le_bytes(); 16],
             }),
         ),
-        Message::Claim(Standing {
+        Message::Claim(ClaimMessage::Standing(Standing {
             incarnation: record_incarnation,
             left: flag,
             accused: flag.then_some(Level::Dead),
-        }),
+        })),
+        Message::Claim(ClaimMessage::Rank(RankReply {
+            echo: digest,
+            rank: Rank { tenure: nonce.into(), uptime: digest.into(), nonce },
+        })),
         Message::Store(KeysMessage::Key(owned)),
         Message::Store(KeysMessage::Key(shared)),
         Message::Store(KeysMessage::Want(Want { items: Items(bytes) })),

@@ -149,7 +149,9 @@ impl Broadcast {
                 self.retention.owed_through = self.publisher.pieces as u64;
             }
             self.checks.remove(&former);
-            self.journal.window.set_own(OriginName { generation_tag, ..former });
+            self.journal
+                .window
+                .set_own(OriginName { short: cx.table.local().short, generation_tag });
         }
     }
 

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::NodeId;
+use crate::membership::claim::message::RankReply;
 use crate::wire::SendSequence;
 
 /// A message of the failure detector, not yet written.
@@ -52,6 +53,8 @@ pub(crate) enum ClaimDraft {
     Record { of: NodeId },
     /// The record of a member that is dead in its current incarnation, or its standing if the accusation does not fit.
     Death { of: NodeId },
+    /// The reply to the ping of another process with this node's id. The ack is for one that cannot read the rank.
+    Rank { reply: RankReply, with_ack: bool },
 }
 
 /// A message of joining, not yet written.

@@ -213,3 +213,21 @@ fn stalled_holder_is_replaced_as_fast_as_a_crashed_one() {
     });
     assert!(stalled < crashed + T / 20, "{stalled:?}, {crashed:?}");
 }
+
+#[test]
+fn holder_keeps_its_lease_when_a_clone_joins() {
+    // The checks assume that an id has one process at a time.
+    let mut sim = cluster_in(SimConfig { checks: false, ..SimConfig::new(1) }, &Config::lan(), 3);
+    acquire(&mut sim, 4, NAME);
+    sim.run_for(T);
+    let held = sim.lease_holder(NAME);
+    assert!(held.is_some());
+
+    let mut clone = gossip_sim::local(4);
+    clone.epoch = gossip_core::Epoch::new(2).unwrap();
+    clone.address = 100;
+    let clone = sim.add(clone, Config::lan());
+    sim.join(clone, [0]);
+    assert_eq!(sim.run_until(3 * T, |sim| sim.lease_holder(NAME) != held), None);
+    assert!(sim.node(clone).is_stopped());
+}
