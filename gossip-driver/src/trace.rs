@@ -300,7 +300,10 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         }
         Event::Member(event @ MemberEvent::TableFull) => warn!(%node, "{event}"),
         Event::Local(LocalEvent::Conflict { address }) => {
-            warn!(%node, %address, "id conflict: another process uses this node's id and takes precedence");
+            warn!(%node, %address, "id conflict: another process uses this node's id");
+        }
+        Event::Local(LocalEvent::IdChanged { old, new }) => {
+            warn!(node = %new, %old, "the other process keeps the id, and this node continues with a new one");
         }
         // The caller logs it, since only the first one is a warning.
         Event::Local(LocalEvent::Accused { .. }) => {}

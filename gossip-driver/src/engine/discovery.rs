@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use gossip_core::NodeId;
+
 use super::Engine;
 use super::driven::Driven;
 use crate::seeds::mdns::Mdns;
@@ -52,12 +54,20 @@ impl Engine {
 
     /// Searches periodically, until the node stops.
     fn run_mdns(&self, cluster: &str) -> mdns_sd::Result<()> {
-        let mdns = Mdns::start(cluster, self.id(), self.local_addr())?;
+        while !self.is_ending() {
+            self.run_mdns_as(cluster, self.id())?;
+        }
+        Ok(())
+    }
+
+    /// Searches periodically, until the node stops or no longer has this id, which it announces.
+    fn run_mdns_as(&self, cluster: &str, id: NodeId) -> mdns_sd::Result<()> {
+        let mdns = Mdns::start(cluster, id, self.local_addr())?;
         let search = || mdns.search(|| self.is_ending());
         // Nodes that start together find the existing cluster before they can find each other.
         self.set_discovered(search()?);
         mdns.announce()?;
-        while !self.is_ending() {
+        while !self.is_ending() && self.id() == id {
             self.set_discovered(search()?);
             self.pause(self.config.join.timeout);
             self.warn_if_alone();

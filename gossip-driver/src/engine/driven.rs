@@ -65,7 +65,7 @@ impl<E: Driven> Drop for DriverGuard<E> {
         let link = self.0.link();
         if std::thread::panicking() && link.is_driving() {
             // The log may be what is panicking, and a second panic here would abort the process.
-            let _ = catch_unwind(AssertUnwindSafe(|| trace::panicked(link.id)));
+            let _ = catch_unwind(AssertUnwindSafe(|| trace::panicked(link.id.get())));
         }
         self.0.finish();
     }

@@ -95,9 +95,25 @@ impl State {
         }
     }
 
+    /// Passes the node's id to all that store it, if it has changed.
+    fn follow_id(&mut self, now: Instant) {
+        let id = self.node.local().id();
+        if id == self.id.get() {
+            return;
+        }
+        self.id.set(id);
+        self.joins.own_seeds.change_id(id);
+        if let Some(writer) = &mut self.snapshot_writer {
+            writer.check_now(now);
+        }
+    }
+
     /// Updates the watches, joins, warnings and member addresses for an event.
     fn track_event(&mut self, event: &Event, now: Instant) {
         self.revisions.on_event(event);
+        if matches!(event, Event::Local(LocalEvent::IdChanged { .. }) | Event::Lagged { .. }) {
+            self.follow_id(now);
+        }
         if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
             self.addresses.changed();
             // A death ends the requests to that member.

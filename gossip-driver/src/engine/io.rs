@@ -34,7 +34,7 @@ impl Engine {
     pub(crate) fn accept_datagram(&self, from: SocketAddr, datagram: &mut [u8]) -> bool {
         let from = from.canonical();
         let result = self.shared.update(|state, now| state.handle_datagram(now, from, datagram));
-        trace::received(self.link.id, from, datagram.len(), result);
+        trace::received(self.id(), from, datagram.len(), result);
         result.is_ok()
     }
 
@@ -49,7 +49,7 @@ impl Engine {
             }
         });
         for (datagram, result) in bytes.chunks(size).zip(results) {
-            trace::received(self.link.id, from, datagram.len(), result);
+            trace::received(self.id(), from, datagram.len(), result);
         }
     }
 
@@ -66,7 +66,7 @@ impl Engine {
         buf: &'b mut [u8],
     ) -> Option<Transmit<'b, SocketAddr>> {
         let mut transmit = self.shared.lock().node.poll_transmit(now, buf)?;
-        trace::sent(self.link.id, transmit.to, transmit.bytes.len());
+        trace::sent(self.id(), transmit.to, transmit.bytes.len());
         transmit.to = self.link.reachable(transmit.to);
         Some(transmit)
     }
@@ -108,7 +108,7 @@ impl Engine {
 
     /// Handles the failure of an outgoing request, and wakes the driver.
     pub(crate) fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
-        trace::request_failed(self.link.id, request.to, error);
+        trace::request_failed(self.id(), request.to, error);
         self.shared.command(|state, now| {
             state.direct.may_have_room = true;
             state.node.handle_request_failed(now, request.id);
@@ -123,7 +123,7 @@ impl Engine {
         outcome: ConnectionOutcome,
         error: &dyn Display,
     ) {
-        trace::request_failed(self.link.id, request.to, error);
+        trace::request_failed(self.id(), request.to, error);
         self.shared.command(|state, now| {
             state.direct.may_have_room = true;
             state.node.retry_request(now, request.id, outcome);
@@ -144,7 +144,7 @@ impl Engine {
             state.subscribers.cancel_reservation();
             result
         });
-        trace::served(self.link.id, from, frame.len(), result);
+        trace::served(self.id(), from, frame.len(), result);
         match result {
             Ok(()) => Some(reply),
             Err(

@@ -22,6 +22,8 @@ impl Engine {
 
     #[cfg(feature = "metrics")]
     pub(crate) fn export_metrics(&self) {
-        self.exporter.export(self.now(), &self.metrics_snapshot());
+        let snapshot = self.metrics_snapshot();
+        self.exporter.follow_id(self.id(), &snapshot);
+        self.exporter.export(self.now(), &snapshot);
     }
 }

@@ -77,20 +77,20 @@ impl RefUnwindSafe for Engine {}
 
 impl fmt::Debug for Engine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Engine").field("id", &self.link.id).finish_non_exhaustive()
+        f.debug_struct("Engine").field("id", &self.id()).finish_non_exhaustive()
     }
 }
 
 impl Engine {
     pub(crate) fn new(clock: Clock, state: State, idle_budget: IdleBudget) -> Self {
-        let id = state.node.local().id();
+        let id = state.id.clone();
         let config = state.node.config().clone();
-        let link = Link::new(id, state.local_address.bound, clock);
+        let link = Link::new(id.clone(), state.local_address.bound, clock);
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
         let engine = Self {
             delivered: state.delivered.clone(),
-            shared: Shared::new(&link, id, state, move |entry| entry.log(id)),
+            shared: Shared::new(&link, id.clone(), state, move |entry| entry.log(id.get())),
             link,
             connections: Mutex::new(Connections::new(&config.requests, idle_budget.clone())),
             idle_budget,
@@ -110,7 +110,7 @@ impl Engine {
     }
 
     pub(crate) fn id(&self) -> NodeId {
-        self.link.id
+        self.link.id.get()
     }
 
     pub(crate) fn local_addr(&self) -> SocketAddr {

@@ -26,6 +26,7 @@ use crate::queues::topics::TopicSubscribers;
 use crate::seeds::Seeds;
 use crate::seeds::joins::Joins;
 use crate::seeds::probes::SeedProbes;
+use crate::shared::id::SharedId;
 use crate::shared::publish::Publish;
 use crate::shared::{DriverState, Effects, Protocol};
 use crate::sockets::address::LocalAddress;
@@ -37,6 +38,7 @@ use crate::{Member, Node, Warning};
 
 pub(crate) struct State {
     pub(crate) node: Node,
+    pub(super) id: SharedId,
     pub(crate) driver: DriverState,
     /// Whether the driver stopped the node, which had neither left nor lost a conflict.
     was_shut_down: bool,
@@ -91,6 +93,7 @@ impl State {
         Self {
             revisions: Revisions::new(node.local()),
             node,
+            id: id.into(),
             driver: DriverState::Running,
             was_shut_down: false,
             randomness,

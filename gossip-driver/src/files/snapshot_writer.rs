@@ -79,6 +79,11 @@ impl SnapshotWriter {
         if self.has_failed { self.error.as_deref() } else { None }
     }
 
+    /// Brings the next check forward, unless a write is in progress.
+    pub(crate) fn check_now(&mut self, now: Instant) {
+        self.deadline = self.deadline.map(|_| now);
+    }
+
     /// Returns whether to write the file now.
     pub(crate) fn is_stale(&mut self, now: Instant, node: &Node, restored: &[SocketAddr]) -> bool {
         if self.deadline.is_none_or(|deadline| deadline > now) {

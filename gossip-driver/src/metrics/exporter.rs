@@ -3,8 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use gossip_core::Instant;
+use gossip_core::{Instant, NodeId};
 use metrics::{Counter, Gauge, Label, counter, gauge};
+use parking_lot::Mutex;
 
 use super::{Kind, MetricsSnapshot};
 use crate::Node;
@@ -14,8 +15,8 @@ const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Publishes a node's metrics to the global recorder.
 pub(crate) struct Exporter {
-    /// The recorder's handles, one per sample, in the order of the list.
-    values: Vec<Value>,
+    /// The id in the labels, and the recorder's handles, one per sample, in the order of the list.
+    registered: Mutex<(NodeId, Vec<Value>)>,
     /// When to export again, in microseconds of the node's time.
     due: AtomicU64,
 }
@@ -28,7 +29,7 @@ enum Value {
 impl Exporter {
     /// Registers the metrics of a node with the recorder.
     pub(crate) fn new(node: &Node) -> Self {
-        let id = Label::new("node", node.local().id().to_string());
+        let id = node.local().id();
         let snapshot = MetricsSnapshot::new(
             node,
             false,
@@ -38,21 +39,15 @@ impl Exporter {
             &Default::default(),
             &Default::default(),
         );
-        let mut values = Vec::new();
-        for metric in snapshot.list() {
-            for sample in &metric.samples {
-                let labels =
-                    sample.labels.iter().map(|(key, value)| Label::new(*key, value.clone()));
-                let labels: Vec<_> = std::iter::once(id.clone()).chain(labels).collect();
-                values.push(match metric.kind {
-                    Kind::Counter => {
-                        Value::Counter(counter!(format!("{}_total", metric.name), labels))
-                    }
-                    Kind::Gauge | Kind::Info => Value::Gauge(gauge!(metric.name.clone(), labels)),
-                });
-            }
+        Self { registered: Mutex::new((id, register(id, &snapshot))), due: AtomicU64::new(0) }
+    }
+
+    /// Registers the metrics again if the node has a new id.
+    pub(crate) fn follow_id(&self, id: NodeId, snapshot: &MetricsSnapshot) {
+        let mut registered = self.registered.lock();
+        if registered.0 != id {
+            *registered = (id, register(id, snapshot));
         }
-        Self { values, due: AtomicU64::new(0) }
     }
 
     /// Returns when to export again.
@@ -62,13 +57,30 @@ impl Exporter {
 
     pub(crate) fn export(&self, now: Instant, snapshot: &MetricsSnapshot) {
         self.due.store((now + EXPORT_INTERVAL).as_micros(), Ordering::Relaxed);
-        for (value, now) in self.values.iter().zip(snapshot.values()) {
+        for (value, now) in self.registered.lock().1.iter().zip(snapshot.values()) {
             match value {
                 Value::Counter(counter) => counter.absolute(now as u64),
                 Value::Gauge(gauge) => gauge.set(now),
             }
         }
     }
+}
+
+/// Registers each sample of a snapshot, with the node's id as a label.
+fn register(id: NodeId, snapshot: &MetricsSnapshot) -> Vec<Value> {
+    let id = Label::new("node", id.to_string());
+    let mut values = Vec::new();
+    for metric in snapshot.list() {
+        for sample in &metric.samples {
+            let labels = sample.labels.iter().map(|(key, value)| Label::new(*key, value.clone()));
+            let labels: Vec<_> = std::iter::once(id.clone()).chain(labels).collect();
+            values.push(match metric.kind {
+                Kind::Counter => Value::Counter(counter!(format!("{}_total", metric.name), labels)),
+                Kind::Gauge | Kind::Info => Value::Gauge(gauge!(metric.name.clone(), labels)),
+            });
+        }
+    }
+    values
 }
 
 #[cfg(test)]

@@ -132,8 +132,10 @@ impl<S> Builder<S> {
     /// [`snapshot`](Self::snapshot), or a random id if there is none, in which case a restarted node is a new member.
     /// [`NodeId::from_name`] derives an id from a unique name.
     ///
-    /// If two processes use the same id, the cluster reports a
-    /// [`LocalEvent::Conflict`](gossip_core::events::LocalEvent::Conflict).
+    /// If two processes use the same id, the one that the cluster lists as live keeps it. The other reports a
+    /// [`LocalEvent::Conflict`](gossip_core::events::LocalEvent::Conflict), and stops if its id is set here or signed,
+    /// or if it has a [`seat`](Self::seat). Otherwise it draws a new id. So start the replacement of a node with a set
+    /// id only after the old process has begun to leave, or has stopped.
     pub fn id(mut self, id: NodeId) -> Self {
         self.options.id = Some(id);
         self
@@ -304,7 +306,7 @@ impl<S> Builder<S> {
     ///
     /// The node writes the file atomically: at startup, every [`Snapshot::PERIOD`](crate::files::Snapshot::PERIOD) if
     /// the contents have changed, and when it stops. A node that stops after losing an id conflict leaves the file to
-    /// the other process.
+    /// the other process, and one that draws a new id stores it.
     ///
     /// A damaged file is renamed with the suffix `.damaged`, and the node starts without it. The node logs this and
     /// reports it in [`Gossip::snapshot_error`](crate::Gossip::snapshot_error). See the [`files`](crate::files) module

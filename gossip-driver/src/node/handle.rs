@@ -96,6 +96,9 @@ impl Gossip {
     }
 
     /// Returns the id of this node.
+    ///
+    /// It changes only if another process has the same id, as after a machine was cloned. See
+    /// [`Builder::id`](crate::Builder::id).
     #[must_use]
     pub fn id(&self) -> NodeId {
         self.engine().id()

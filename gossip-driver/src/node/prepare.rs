@@ -243,6 +243,8 @@ impl Options {
             Some(path) => Snapshot::recover(path)?,
             None => (None, None),
         };
+        // An operator has assigned a chosen id or a seat to one process, so a second one is a mistake.
+        let allows_new_id = self.chosen_id().is_none() && self.seat.is_none();
         let id = self.chosen_id().or(before.as_ref().map(|before| before.id));
         let mut randomness = Randomness::new(self.rng_seed);
         let id = id.map_or_else(|| random_id(&mut randomness), Ok)?;
@@ -265,6 +267,9 @@ impl Options {
         };
         let mut node =
             Node::new(clock.now(), local, self.config, randomness.draw().map_err(Error::System)?)?;
+        if allows_new_id {
+            node.allow_new_id();
+        }
         if self.rng_seed.is_some() {
             // Otherwise each run would repeat the nonces of the previous one.
             randomness.reseed(&mut node).map_err(Error::System)?;

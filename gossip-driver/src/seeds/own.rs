@@ -25,6 +25,12 @@ impl OwnSeeds {
         Self { id, addresses: Vec::new(), others: 0, asked: Vec::new() }
     }
 
+    /// Records the node's new id. A seed that has answered with the old one may have been another process.
+    pub(crate) fn change_id(&mut self, id: NodeId) {
+        self.id = id;
+        self.addresses.clear();
+    }
+
     /// Records that the application joins through this many seeds.
     pub(super) fn on_join(&mut self, seeds: usize) {
         self.others = self.others.saturating_add(seeds);

@@ -9,8 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
-use gossip_core::NodeId;
-
+use super::id::SharedId;
 use crate::clock::Clock;
 use crate::sockets::SocketStats;
 use crate::trace;
@@ -20,7 +19,7 @@ use crate::wait::{Budget, Notifier, Pending, until};
 #[derive(Debug)]
 pub struct Link {
     /// The id under which the driver logs.
-    pub(crate) id: NodeId,
+    pub(crate) id: SharedId,
     pub(crate) local_addr: SocketAddr,
     pub(crate) clock: Clock,
     pub(crate) sockets: SocketStats,
@@ -37,9 +36,9 @@ pub struct Link {
 }
 
 impl Link {
-    pub(crate) fn new(id: NodeId, local_addr: SocketAddr, clock: Clock) -> Arc<Self> {
+    pub(crate) fn new(id: impl Into<SharedId>, local_addr: SocketAddr, clock: Clock) -> Arc<Self> {
         Arc::new(Self {
-            id,
+            id: id.into(),
             local_addr,
             clock,
             sockets: SocketStats::default(),
@@ -84,7 +83,7 @@ impl Link {
     /// Logs and counts a socket error. `what` names the operation that failed.
     pub fn socket_error(&self, what: &'static str, error: &dyn Display) {
         self.sockets.errors.fetch_add(1, Ordering::Relaxed);
-        trace::socket(self.id, what, error);
+        trace::socket(self.id.get(), what, error);
     }
 
     /// Maps an IPv4 destination to IPv6 if the socket is IPv6.

@@ -3,9 +3,10 @@
 use std::cell::{LazyCell, RefCell};
 use std::time::{Duration, Instant};
 
-use gossip_core::NodeId;
 use parking_lot::{Mutex, MutexGuard, RecursiveRwLock, RecursiveRwLockWriteGuard};
 use tracing::warn;
+
+use super::id::SharedId;
 
 /// How long a writer waits for read closures before it assumes a deadlock.
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,16 +35,16 @@ pub(crate) struct Lock<S> {
     /// Held while waiting for `state`, except by nested reads. `state` favours readers, which could otherwise starve a
     /// writer. It counts the threads that have passed.
     turnstile: Mutex<u32>,
-    node: NodeId,
+    node: SharedId,
     deadlock_timeout: Duration,
 }
 
 impl<S> Lock<S> {
-    pub(crate) fn new(node: NodeId, state: S) -> Self {
+    pub(crate) fn new(node: impl Into<SharedId>, state: S) -> Self {
         Self {
             state: RecursiveRwLock::new(state),
             turnstile: Mutex::new(0),
-            node,
+            node: node.into(),
             deadlock_timeout: DEADLOCK_TIMEOUT,
         }
     }
@@ -72,7 +73,7 @@ impl<S> Lock<S> {
         assert!(holds_none, "deadlock: closures on two nodes are modifying each other's node");
         // The closure may only be slow, and this thread may be the driver, so it must not panic.
         warn!(
-            node = %self.node,
+            node = %self.node.get(),
             "possible deadlock: the node has been locked for {:?}; a `read`, `until` or `watch` closure must not \
              block or take a lock",
             self.deadlock_timeout
@@ -129,6 +130,8 @@ mod tests {
     use std::thread;
 
     use tracing::{Event, Level};
+
+    use gossip_core::NodeId;
 
     use super::*;
     use crate::testing::listener::Listener;

@@ -1,5 +1,6 @@
 //! The state of a node or a swarm member behind its lock, shared by the driver, the handles and the readers.
 
+pub(crate) mod id;
 pub(crate) mod link;
 mod lock;
 mod log;
@@ -7,8 +8,9 @@ pub(crate) mod publish;
 
 use std::sync::Arc;
 
-use gossip_core::{CommandError, Instant, NodeId};
+use gossip_core::{CommandError, Instant};
 
+use self::id::SharedId;
 use self::link::Link;
 use self::lock::{Lock, Locked};
 use self::log::LogQueue;
@@ -60,7 +62,7 @@ pub(crate) struct Shared<S: Protocol> {
 impl<S: Protocol> Shared<S> {
     pub(crate) fn new(
         link: &Arc<Link>,
-        node: NodeId,
+        node: impl Into<SharedId>,
         state: S,
         write_log: impl Fn(S::LogEntry) + Send + Sync + 'static,
     ) -> Arc<Self> {

@@ -100,10 +100,11 @@ async fn stopped_node_owns_nothing() {
     let config = base_config().with(|config| config.on_conflict = OnConflict::Stop);
     let start = |number| net.node(1).epoch(epoch(number)).config(config.clone()).start();
     let older = start(1).await.unwrap();
+    tokio::time::advance(std::time::Duration::from_secs(1)).await;
     let newer = start(2).await.unwrap();
     drop(newer.join([older.local_addr()]));
-    done(older.stopped()).await;
-    assert_eq!((owns(&older), owns(&newer)), ([false; 4], [true; 4]));
+    done(newer.stopped()).await;
+    assert_eq!((owns(&older), owns(&newer)), ([true; 4], [false; 4]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,13 +1,14 @@
 //! Snapshot files.
 
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use gossip_core::config::OnConflict;
-use gossip_core::{Config, Status};
-use gossip_driver::Error;
+use gossip_core::{Config, Scope, Status};
 use gossip_driver::error::SnapshotError;
 use gossip_driver::files::Snapshot;
+use gossip_driver::{Error, Gossip};
 use tokio::time::{Instant, sleep};
 
 use crate::net::{Net, base_config, id};
@@ -88,16 +89,73 @@ async fn loser_of_an_id_conflict_leaves_the_snapshot_unchanged() {
         builder.start()
     };
     let first = start().await.unwrap();
+    tokio::time::advance(Duration::from_secs(1)).await;
     let second = start().await.unwrap();
     assert_eq!(first.id(), second.id());
-    let epoch = second.local().epoch();
-    assert!(first.local().epoch() < epoch);
+    let written = Snapshot::new(first.id(), first.local().epoch(), Vec::new());
+    written.save(&file).unwrap();
+    assert!(written.epoch < second.local().epoch());
 
     drop(second.join([first.local_addr()]));
-    assert!(!done(first.until(|_| false)).await, "the older one stops");
-    done(first.shutdown()).await;
-    let kept = Snapshot::load(&file).unwrap().expect("the newer one wrote it");
-    assert!(kept.epoch >= epoch, "{} is not {}", kept.epoch.get(), epoch.get());
+    assert!(!done(second.until(|_| false)).await, "the newer one stops");
+    done(second.shutdown()).await;
+    assert_eq!(Snapshot::load(&file).unwrap(), Some(written));
+}
+
+/// Returns a snapshot file with the id of `original`, and the folder that holds it.
+fn image_of(original: &Gossip) -> (tempfile::TempDir, PathBuf) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("snapshot");
+    Snapshot::new(original.id(), original.local().epoch(), Vec::new()).save(&file).unwrap();
+    (folder, file)
+}
+
+#[tokio::test(start_paused = true)]
+async fn clone_draws_a_new_id_and_stores_it() {
+    // The seed is another member, or the original.
+    for seed in [0, 1] {
+        let net = Net::new();
+        let nodes = net.cluster(2).await;
+        let original = &nodes[1];
+        original.keys().set(Scope::Shared, "shared", "1").unwrap();
+        tokio::time::advance(Duration::from_millis(100)).await;
+        let (_folder, file) = image_of(original);
+        let builder = net.unnumbered().snapshot(&file).seeds([nodes[seed].local_addr()]);
+        let clone = builder.start().await.unwrap();
+        clone.keys().set(Scope::Own, "role", "clone").unwrap();
+
+        until(&clone, |node| node.local().id() != id(2)).await;
+        let new = clone.id();
+        assert_eq!((clone.local().id(), original.id()), (new, id(2)));
+        until(&clone, |node| node.keys().get_shared(b"shared").is_some()).await;
+        let address = original.local_addr();
+        for node in [&nodes[0], original, &clone] {
+            until(node, move |node| {
+                node.live_peer_count() == 2
+                    && node.member(&id(2)).is_some_and(|it| *it.address() == address)
+                    && node.keys().get(&new, b"role").is_some()
+            })
+            .await;
+        }
+        assert_eq!(Snapshot::load(&file).unwrap().unwrap().id, new);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn clone_with_a_set_id_or_a_seat_stops() {
+    let net = Net::new();
+    let nodes = net.cluster(2).await;
+    let original = &nodes[1];
+    tokio::time::advance(Duration::from_millis(100)).await;
+    for builder in [net.unnumbered().id(id(2)), net.unnumbered().seat(0, 1)] {
+        let (_folder, file) = image_of(original);
+        let clone = builder.snapshot(&file).seeds([nodes[0].local_addr()]).start().await.unwrap();
+        done(clone.stopped()).await;
+        let winner = clone.read(|node| node.conflict_winner().copied());
+        assert_eq!((clone.id(), winner), (id(2), Some(original.local_addr())));
+        let address = original.local_addr();
+        until(&nodes[0], move |node| *node.member(&id(2)).unwrap().address() == address).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

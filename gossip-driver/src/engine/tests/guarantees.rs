@@ -5,11 +5,12 @@ use std::fs;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gossip_core::{Config, Delivery, NodeId, Scope, SealKey, Suite};
+use gossip_core::{Config, Delivery, Scope, SealKey, Suite};
 use tracing::field::Field;
 use tracing::{Event, Level};
 
 use super::{Engine, Nodes, SEED, cluster, gossip, run, start};
+use crate::files::Snapshot;
 use crate::testing::SESSION_NAME;
 use crate::testing::listener::Listener;
 use crate::testing::logged::with_log;
@@ -40,8 +41,7 @@ fn session(nodes: &Nodes) -> Vec<u8> {
 
 #[test]
 fn node_reseeds_on_request_after_a_clock_jump_and_after_an_id_conflict() {
-    let id = NodeId::from_u128(7);
-    let mut nodes = encrypted_pair(|builder| builder.id(id));
+    let mut nodes = encrypted_pair(|builder| builder);
     let first = session(&nodes);
     run(&nodes, 5 * SECOND);
     assert_eq!(session(&nodes), first);
@@ -55,9 +55,18 @@ fn node_reseeds_on_request_after_a_clock_jump_and_after_an_id_conflict() {
     let jumped = session(&nodes);
     assert_ne!(jumped, requested);
 
-    nodes.push(start("127.0.0.3:7946", |builder| builder.key_ring(key(0xab)).seeds([SEED]).id(id)));
+    // The clone is node 1 of this list, and has a session with the seed before it learns of the conflict.
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("snapshot");
+    let original = gossip(&nodes, 1).local();
+    Snapshot::new(original.id(), original.epoch(), Vec::new()).save(&file).unwrap();
+    let clone = start("127.0.0.3:7946", |it| it.key_ring(key(0xab)).seeds([SEED]).snapshot(&file));
+    nodes.insert(1, clone);
+    run(&nodes[..2], SECOND / 2);
+    let cloned = session(&nodes);
     run(&nodes, 30 * SECOND);
-    assert_ne!(session(&nodes), jumped);
+    assert_ne!(gossip(&nodes, 1).id(), original.id());
+    assert_ne!(session(&nodes), cloned);
 }
 
 #[test]
