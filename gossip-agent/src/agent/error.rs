@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::io::{self, ErrorKind};
 use std::iter::successors;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -44,6 +45,12 @@ pub(crate) enum AgentError {
     Insecure(Insecure),
     #[error("a system call failed")]
     System(#[from] io::Error),
+    #[error(
+        "id conflict: the agent at {0} has this agent's id, probably because this machine or its data directory is a \
+         copy. A voter does not draw a new id, because its seat may be a copy too: start this agent without --seat, or \
+         with an unused seat and an empty data directory"
+    )]
+    IdConflict(SocketAddr),
     #[error("the node stopped unexpectedly: see the log for the cause")]
     Stopped,
 }

@@ -279,7 +279,11 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     drop(reloads);
     agent.gossip.shutdown().await;
     reloader.handlers.finish(&mut stop_signals).await;
-    if agent.is_stopping() { Ok(()) } else { Err(AgentError::Stopped) }
+    if agent.is_stopping() {
+        return Ok(());
+    }
+    let winner = agent.gossip.read(|node| node.conflict_winner().copied());
+    Err(winner.map_or(AgentError::Stopped, AgentError::IdConflict))
 }
 
 /// Reloads the settings, and reports the result to the service manager.

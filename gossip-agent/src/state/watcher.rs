@@ -109,6 +109,11 @@ fn describe(agent: &Agent, update: &Update) -> api_types::Event {
             | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },
         )) => api_event.text = agent.with_name(api_event.text, id),
+        Update::Event(Event::Local(LocalEvent::IdChanged { old, .. })) => {
+            // The old id is about to appear as another member.
+            agent.cache().forget(old);
+            agent.update_cache(&agent.gossip.local());
+        }
         Update::Event(Event::Key(event)) => {
             let (key, owner) = key_and_owner(event);
             api_event.key = key.map(Into::into);
@@ -176,7 +181,9 @@ fn kind(update: &Update) -> &'static str {
         },
         Update::Event(Event::Detector(DetectorEvent::Isolated)) => "isolated",
         Update::Event(Event::Detector(DetectorEvent::Reconnected)) => "reconnected",
-        Update::Event(Event::Local(LocalEvent::Conflict { .. })) => "conflict",
+        Update::Event(Event::Local(LocalEvent::Conflict { .. } | LocalEvent::IdChanged { .. })) => {
+            "conflict"
+        }
         Update::Event(Event::Local(LocalEvent::Accused { .. })) => "accused",
         Update::Event(Event::Key(_)) => "key",
         Update::Event(Event::Seal(_)) => "seal",

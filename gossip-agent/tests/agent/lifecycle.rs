@@ -110,3 +110,37 @@ fn reload_prints_what_it_applied_and_what_it_could_not() {
     let expected = json!({"applied": ["tag zone removed"], "not_applied": [], "warnings": []});
     assert_eq!(reload("# none", &["--json"]), (0, format!("{expected}\n")));
 }
+
+#[test]
+fn copy_of_a_data_directory_draws_a_new_id_unless_it_has_a_seat() {
+    let seed = Agent::start("seed", &[]);
+    let address = seed.address();
+    let arguments = ["--data-dir", "data", "--join", &address];
+    let image = Rc::new(tempfile::tempdir().unwrap());
+    let original = Agent::start_in(Rc::clone(&image), "original", &arguments);
+    assert_eq!(original.run(&["wait"]).0, 0);
+    let id = original.get("/v1/info")["id"].clone();
+    let start_copy = |name: &str, more: &[&str]| {
+        let dir = Rc::new(tempfile::tempdir().unwrap());
+        std::fs::create_dir(dir.path().join("data")).unwrap();
+        std::fs::copy(image.path().join("data/snapshot"), dir.path().join("data/snapshot"))
+            .unwrap();
+        Agent::start_in(dir, name, &[&arguments[..], more].concat())
+    };
+
+    let mut voter = start_copy("voter", &["--seat", "0/1"]);
+    assert_eq!(voter.wait().code(), Some(1));
+    let cause = format!("error: id conflict: the agent at {} has", original.address());
+    assert!(voter.log().contains(&cause), "{}", voter.log());
+
+    let copy = start_copy("copy", &[]);
+    for agent in [&seed, &original, &copy] {
+        wait_for("all three members", || {
+            let (_, text) = agent.run(&["members", "--status", "live"]);
+            let lists = |name| text.split_whitespace().any(|word| word == name);
+            ["seed", "original", "copy"].into_iter().all(lists).then_some(())
+        });
+    }
+    assert_eq!(original.get("/v1/info")["id"], id);
+    assert_ne!(copy.get("/v1/info")["id"], id);
+}
