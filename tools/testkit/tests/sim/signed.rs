@@ -190,3 +190,25 @@ fn large_values_keep_their_signatures_if_streams_are_blocked() {
     let has = |node: usize| sim.node(node).keys().get(&owner, b"table").is_some();
     assert!((0..5).all(has) && sim.node(4).stats().proofs.missing == 0);
 }
+
+#[test]
+fn second_holder_of_a_signing_key_stops() {
+    // The checks assume that an id has one process at a time.
+    let mut sim = Sim::new(SimConfig { checks: false, ..SimConfig::new(1) });
+    for index in 0..5 {
+        sim.add(signed(index), Config::lan());
+    }
+    sim.join_all(Duration::ZERO);
+    sim.run_for(seconds(5));
+
+    let mut clone = signed(4);
+    clone.epoch = Epoch::new(2).unwrap();
+    clone.address = 100;
+    let clone = sim.add(clone, Config::lan());
+    sim.command(clone, |node, _| node.allow_new_id());
+    sim.join(clone, [0]);
+    sim.run_for(seconds(30));
+    assert_eq!(sim.node(clone).conflict_winner(), Some(&sim.address(4)));
+    assert_eq!(*sim.node(0).member(&sim.id(4)).unwrap().address(), sim.address(4));
+    sim.assert_converged();
+}
