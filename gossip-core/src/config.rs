@@ -87,9 +87,9 @@ pub struct Config {
 pub enum OnConflict {
     /// Report the conflict, and draw a new id if the node [may](crate::Node::allow_new_id). Otherwise stop.
     ///
-    /// Without encryption or signatures, anyone can claim an id. A node that has been in such a cluster for 60 probe
-    /// intervals therefore never loses. Two such nodes keep overriding each other, with a backoff that grows to about a
-    /// minute.
+    /// Without encryption or signatures, anyone can claim an id. Such a node therefore stops only in its first 60 probe
+    /// intervals, and keeps its id while members have answered it for that long. Two such nodes keep overriding each
+    /// other, with a backoff that grows to about a minute.
     #[default]
     Report,
     /// Report the conflict and stop, however long the node has been in its cluster. Use this only if no untrusted node

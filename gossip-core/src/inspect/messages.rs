@@ -13,7 +13,7 @@ use crate::keys::message::{self as store, KeysMessage};
 use crate::keys::store::sequence::KeyWriter;
 use crate::member::message::{MemberMessage, Record};
 use crate::member::{Accusation, Claim, Group};
-use crate::membership::claim::message::{ClaimMessage, RankReply, Standing};
+use crate::membership::claim::message::{ClaimMessage, Standing};
 use crate::membership::detector::message::{self as detector, DetectorMessage};
 use crate::membership::direct::message::{Payload, Sender};
 use crate::membership::join::message::{self as join, JoinMessage};
@@ -29,6 +29,7 @@ use crate::wire::keys::{
     ClockReading, HistoryPosition, Import, ImportStatus, PieceWant, Sequence, ValuePosition,
 };
 use crate::wire::kind::WIDE_RECORD;
+use crate::wire::rank::RankReply;
 use crate::{MessageStats, Reject};
 
 /// Reads messages up to the first malformed one. Returns what is wrong with that.

@@ -54,7 +54,7 @@
 //! Such an attacker can still:
 //!
 //! - redirect a member's traffic to a false address for one RTT, or for up to 64 s if a process there responds;
-//! - make a member give up its id, but in plaintext only during its first 60 probe intervals in the cluster;
+//! - make a member stop or draw a new id, but in plaintext only while it is [not established](claim);
 //! - take over the id of a departed member, or make a leave look like a crash;
 //! - make all nodes suspect a live member until it refutes, by naming two live accusers;
 //! - delay failure detection by lying as a relay;

@@ -107,6 +107,12 @@ impl<A: Address> Node<A> {
         self.membership.allow_new_id();
     }
 
+    /// Declares that the transport admits only members, as mutual TLS does. The node then settles an
+    /// [id conflict](crate::OnConflict) as if it had an encryption key.
+    pub fn trust_senders(&mut self) {
+        self.membership.trust_senders();
+    }
+
     /// Returns the address of the process that has kept this node's id, if the node has stopped for that reason.
     #[must_use]
     pub fn conflict_winner(&self) -> Option<&A> {

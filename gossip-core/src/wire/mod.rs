@@ -4,6 +4,7 @@ mod envelope;
 mod items;
 pub(crate) mod keys;
 pub(crate) mod kind;
+pub(crate) mod rank;
 mod reader;
 mod send_sequence;
 #[cfg(test)]

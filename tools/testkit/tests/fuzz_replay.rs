@@ -148,10 +148,10 @@ fn honest_nodes_converge_after_stored_forgeries() {
         assert!(matches!(outcome, Outcome::Agreement(_)), "input {number}: {outcome:?}");
         stats.append(&mut counters);
     }
-    // Nobody publishes, or has several addresses.
+    // Nobody publishes, has several addresses, or answers for a forged claim.
     let publishing =
         ["copy", "received", "have", "ask", "heads", "stability_check", "stability_answer"];
-    let except = [&["unknown", "wide_record"], &publishing[..]].concat();
+    let except = [&["unknown", "wide_record", "rank"], &publishing[..]].concat();
     check_reached(&sum(stats.iter().map(|stats| counts(&stats.received))), &except);
     let reached = |count: fn(&Stats) -> u64| stats.iter().map(count).sum::<u64>() > 0;
     assert!(reached(|stats| stats.local.refutations));

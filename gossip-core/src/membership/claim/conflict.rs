@@ -11,8 +11,9 @@
 //! | same generation, other address | a copy of this process's memory | supersede it, and ping the address |
 //! | other generation, other address | a process with the same id | ping the address, then supersede it or yield |
 //!
-//! In plaintext, anyone can forge a claim and state a rank. An established node therefore yields only if the rank is
-//! encrypted, the claim is signed, or [`OnConflict::Stop`] says that all senders are trusted.
+//! In plaintext, anyone can forge a claim and state a rank. An established node therefore yields only to a *trusted*
+//! rank: it is encrypted, the claim is signed, or the driver or [`OnConflict::Stop`] vouches for all senders. Any other
+//! rank can stop only a process that has just started.
 //!
 //! # Duplicates without ranks
 //!
@@ -22,7 +23,6 @@
 
 use core::time::Duration;
 
-use super::message::RankReply;
 use super::new_id::ChangeId;
 use super::{OwnClaim, own_incarnation};
 use crate::member::Phase;
@@ -31,6 +31,7 @@ use crate::membership::effect::Effect;
 use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft};
 use crate::util::backoff::Backoff;
 use crate::wire::Protection;
+use crate::wire::rank::RankReply;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 
 /// Number of pings to a silent duplicate.
@@ -73,6 +74,8 @@ pub(super) struct Conflicts<A> {
     is_newcomer: Option<bool>,
     /// Set if this node may draw a new id.
     pub(super) change_id: Option<ChangeId<A>>,
+    /// Whether the transport authenticates all senders.
+    pub(super) trusts_senders: bool,
     /// The address of the process for which this node has stopped.
     pub(super) winner: Option<A>,
 }
@@ -101,13 +104,15 @@ impl<A> Conflicts<A> {
             reported_at: None,
             is_newcomer: None,
             change_id: None,
+            trusts_senders: false,
             winner: None,
         }
     }
 
     /// Forgets all that concerns the previous id.
     pub(super) fn reset(&mut self) {
-        *self = Self { change_id: self.change_id, ..Self::new() };
+        *self =
+            Self { change_id: self.change_id, trusts_senders: self.trusts_senders, ..Self::new() };
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
@@ -277,14 +282,17 @@ impl<A: Address> OwnClaim<A> {
         let ours = self.rank(state);
         let is_trusted = protection != Protection::Plain
             || state.table.proofs.is_some()
+            || self.conflicts.trusts_senders
             || state.config.on_conflict == OnConflict::Stop;
-        if theirs > ours && (is_trusted || !ours.is_established(state)) {
+        let has_little_to_lose = !ours.is_established(state)
+            && (self.conflicts.change_id.is_some() || self.seniority.is_young(state));
+        if theirs > ours && (is_trusted || has_little_to_lose) {
             self.give_up_id(state, duplicate.address);
             return false;
         }
         let incarnation = duplicate.incarnation;
         let is_copy = incarnation.generation() == own_incarnation(state).generation();
-        if is_copy || theirs.is_established(state) {
+        if is_copy || theirs > ours || theirs.is_established(state) {
             self.end_round(state, duplicate, true);
         } else {
             // The duplicate will yield, and shares no state with this node. A report would cost this node its leases.

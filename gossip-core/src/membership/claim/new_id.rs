@@ -10,6 +10,10 @@ use crate::{Address, Event, LocalEvent, NodeId};
 pub(crate) type ChangeId<A> = fn(&mut Membership<A>, &mut Protocols<'_, A>, &A);
 
 impl<A: Address> Membership<A> {
+    pub(crate) fn trust_senders(&mut self) {
+        self.claim.conflicts.trusts_senders = true;
+    }
+
     pub(crate) fn allow_new_id(&mut self) {
         // A signed id follows from the signing key.
         if !self.is_signed() {

@@ -8,8 +8,8 @@ use core::ops::Range;
 use core::time::Duration;
 
 use super::OwnClaim;
-use super::message::Rank;
 use crate::membership::context::State;
+use crate::wire::rank::Rank;
 use crate::{Address, Instant};
 
 /// Number of probe intervals without an ack that end a tenure. The cluster has then marked this node as dead.

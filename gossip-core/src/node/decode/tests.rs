@@ -25,7 +25,7 @@ use crate::keys::store::sequence::KeyWriter;
 use crate::keys::store::{KeyMerge, OwnWriter, Store, WriterId};
 use crate::member::message::{MemberMessage, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
-use crate::membership::claim::message::{ClaimMessage, Rank, RankReply, Standing};
+use crate::membership::claim::message::{ClaimMessage, Standing};
 use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
@@ -46,6 +46,7 @@ use crate::wire::kind::{
     PING_REQUEST, QUESTION, RANK, RECEIVED, RECORD, ROOTS, STABILITY_ANSWER, STABILITY_CHECK,
     STANDING, SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
 };
+use crate::wire::rank::{Rank, RankReply};
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
 use crate::{

@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use crate::NodeId;
-use crate::membership::claim::message::RankReply;
 use crate::wire::SendSequence;
+use crate::wire::rank::RankReply;
 
 /// A message of the failure detector, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]

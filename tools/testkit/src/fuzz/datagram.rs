@@ -32,6 +32,7 @@ const SYNC: u8 = 0x40;
 const SYNC_END: u8 = 0x41;
 const DIGESTS: u8 = 0x43;
 const STANDING: u8 = 0x70;
+const RANK: u8 = 0x71;
 const UNKNOWN: u8 = 200;
 
 /// A node sends to an unverified address at most this many times the bytes that it received from it.
@@ -205,6 +206,7 @@ fn from_unknown_node(choice: u8) -> Vec<u8> {
     let digests = [&[DIGESTS, 69, 0, 0, 0, 0, 0], &[1; 64][..]].concat();
     let unsolicited = [&digests[..], &[SYNC_END, 5, 0, 0, 0, 0, 0, UNKNOWN, 1, 0]].concat();
     let unsolicited = [&unsolicited[..], &[STANDING, 8, 1, 0, 0, 0, 0, 0, 0, 0]].concat();
+    let unsolicited = [&unsolicited[..], &[RANK, 10, 1, 0, 0, 0, 9, 9, 1, 0, 0, 0]].concat();
     let unsolicited = [&unsolicited[..], &[WANT, 5, 4, 1, 2, 3, 4], &wide_record()].concat();
     let unsolicited =
         [&unsolicited[..], &[SYNC, 9, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0]].concat();

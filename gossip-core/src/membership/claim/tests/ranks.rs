@@ -1,8 +1,8 @@
 //! Unit tests of ranks.
 
 use super::*;
-use crate::membership::claim::message::{Rank, RankReply};
 use crate::wire::Protection;
+use crate::wire::rank::{Rank, RankReply};
 use crate::{SealKey, Suite};
 
 const HIGHEST: Rank = Rank { tenure: u64::MAX, uptime: u64::MAX, nonce: 1 };
@@ -51,6 +51,18 @@ fn established_node_yields_only_to_a_trusted_rank() {
         let mut claim = member_for(&mut world, 60);
         let nonce = ping(&mut claim, &mut world);
         assert_eq!(stops(&mut claim, &mut world, nonce, protection), is_trusted);
+    }
+}
+
+#[test]
+fn old_process_without_peers_stops_only_if_its_transport_is_trusted() {
+    for is_trusted in [false, true] {
+        let mut world = World::new(Config::lan(), 3);
+        let mut claim = member_for(&mut world, 60);
+        claim.conflicts.trusts_senders = is_trusted;
+        world.wait(600_000);
+        let nonce = ping(&mut claim, &mut world);
+        assert_eq!(stops(&mut claim, &mut world, nonce, Protection::Plain), is_trusted);
     }
 }
 
