@@ -1,13 +1,11 @@
 //! The application's key commands. [`Node`](crate::Node) documents them.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::ReplicatedKeys;
 use super::message::KeyRecord;
 use super::store::reserved::is_reserved;
-use super::store::saved::with_added_age;
-use super::store::{KeyChange, KeyMerge, Limit, Refusal, Saved, WriterId, read_saved};
+use super::store::{KeyChange, Limit, Refusal};
 use crate::id::ShortId;
 use crate::membership::Membership;
 use crate::signed::Signature;
@@ -30,7 +28,14 @@ impl ReplicatedKeys {
     ) -> Result<(), CommandError> {
         base.ensure_running()?;
         ensure_writable(base, key, value)?;
-        let written = self.store.set(base.state.now, scope, key, value, ttl.map(ttl_millis));
+        let now = base.state.now;
+        let written = self.store.set(now, scope, key, value, ttl.map(ttl_millis));
+        // A record has whole milliseconds. Rewrites with the remaining TTL must not add up that rounding.
+        if let Ok(Some(change)) = &written
+            && let Some(ttl) = ttl.filter(|ttl| !ttl.subsec_micros().is_multiple_of(1_000))
+        {
+            self.store.move_expiry(change.slot, now + ttl);
+        }
         self.finish_write(base, written)?;
         Ok(())
     }
@@ -78,68 +83,6 @@ impl ReplicatedKeys {
             Err(Refusal::Implausible) => Err(CommandError::KeyFrozen),
             Err(_) => Err(CommandError::StoreFull),
         }
-    }
-
-    pub(crate) fn restore_shared_keys<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        bytes: &[u8],
-        downtime: Duration,
-    ) -> Result<usize, CommandError> {
-        base.ensure_running()?;
-        let entries = read_saved(bytes);
-        if entries.clone().any(|entry| entry.is_none()) {
-            return Err(CommandError::Malformed);
-        }
-        self.store.restore_limit = None;
-        self.store.restore_lacks_history =
-            !bytes.is_empty() && entries.clone().all(|entry| matches!(entry, Some(Saved::Key(_))));
-        let mut restored = 0;
-        let mut refused = Vec::new();
-        for entry in entries.clone().flatten() {
-            let Saved::Key(record) = entry else { continue };
-            if let Some(limit) = exceeded_size(base, record.key, record.value.len()) {
-                self.on_saved_key_refused(base, Refusal::Exceeds(limit));
-                refused.push(record);
-                continue;
-            }
-            let writer_id = WriterId::Shared(record.writer.short());
-            match self.store.merge(base.state.now, writer_id, &with_added_age(record, downtime)) {
-                KeyMerge::Changed(change) => {
-                    restored += 1;
-                    self.on_key_change(base, change, None, None);
-                }
-                KeyMerge::Refused(refusal) => {
-                    self.on_saved_key_refused(base, refusal);
-                    refused.push(record);
-                }
-                KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {}
-            }
-        }
-        // The history comes last. It contains the versions of the saved keys, which would otherwise be zombies.
-        for entry in entries.flatten() {
-            if let Saved::History(extracts) = entry {
-                self.learn_history(base, extracts);
-            }
-        }
-        // Refused keys were not deleted, so this node must accept them from peers. That includes keys that expired only
-        // because the wall clock is wrong.
-        for record in &refused {
-            self.store.forget_version(base.state.now, record);
-        }
-        if !self.is_refusing() {
-            // Anti-entropy must find out whether peers have the refused keys, which is then reported separately.
-            self.end_overflow();
-            self.store_full_reported = false;
-        }
-        Ok(restored)
-    }
-
-    fn on_saved_key_refused<A: Address>(&mut self, base: &mut Membership<A>, refusal: Refusal) {
-        if let Refusal::Exceeds(limit) = refusal {
-            self.store.restore_limit.get_or_insert(limit);
-        }
-        self.on_key_refused(base, refusal, None, None);
     }
 
     pub(crate) fn clock_differences<A: Address>(

@@ -99,13 +99,14 @@ fn history_message<'a, A>(
     place: Option<HistoryPosition>,
     extracts: &'a [u8],
 ) -> HistoryPage<'a> {
+    let expiry_digest = cx.store.history.expiry_digest();
     HistoryPage {
         keys: cx.store.records.fingerprint(),
         digest: cx.store.history.digest(),
         is_answer,
         place,
         extracts,
-        expiry_digest: (!is_answer).then(|| cx.store.history.expiry_digest().to_le_bytes()),
+        expiry_digest: (!is_answer && expiry_digest != 0).then(|| expiry_digest.to_le_bytes()),
     }
 }
 

@@ -19,7 +19,7 @@ use crate::transport::draft::{KeysDraft, RumorDraft};
 use crate::transport::source::{Reply, Source};
 use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
-use crate::{Address, Event, KeyEvent, NodeId, Status};
+use crate::{Address, Event, KeyEvent, Member, NodeId, Status};
 
 impl ReplicatedKeys {
     pub(crate) fn on_keys_message<A: Address>(
@@ -260,6 +260,7 @@ impl ReplicatedKeys {
     ) {
         let KeyChange { slot, was_visible, is_same_value, evicted } = change;
         self.store_signature(base, slot);
+        self.log_key(base.state.now, slot);
         self.on_keys_changed(base);
         if let Some(round) = round {
             self.replication.rumors.spread(&mut base.cx(), &self.store, slot, round, from);
@@ -308,6 +309,9 @@ impl ReplicatedKeys {
     /// Removes expired tombstones and keys.
     pub(crate) fn expire_keys<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(((owner, key), was_visible)) = self.store.expire(base.state.now) {
+            if let (None, Some(log)) = (owner, &mut self.change_log) {
+                log.add_time(base.state.now);
+            }
             self.on_keys_changed(base);
             if was_visible {
                 base.emit(Event::Key(KeyEvent::Removed { owner, key }));
@@ -326,12 +330,13 @@ impl ReplicatedKeys {
     ) {
         let Some(from) = source.member else { return };
         if !page.is_answer {
+            let keeps_expiries = base.state.table.member(&from).is_some_and(Member::keeps_expiries);
+            let expiry_digest = page.expiry_digest.map_or(0, u64::from_le_bytes);
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(HistoryPosition::FIRST),
                 has_same_history: page.digest == self.store.history.digest(),
-                needs_expiries: page.expiry_digest.is_some_and(|digest| {
-                    u64::from_le_bytes(digest) != self.store.history.expiry_digest()
-                }),
+                needs_expiries: keeps_expiries
+                    && expiry_digest != self.store.history.expiry_digest(),
                 has_same_keys: page.keys == self.store.records.fingerprint(),
             };
             base.cx().respond(source, reply, page.into());
@@ -344,7 +349,14 @@ impl ReplicatedKeys {
     pub(crate) fn learn_history<A: Address>(&mut self, base: &mut Membership<A>, extracts: &[u8]) {
         for extract in Extract::all(extracts) {
             if !self.store.is_own(&extract.of) && !is_signed_sequence(base, &extract.of) {
+                let before = self.store.history.digests();
                 self.store.learn(base.state.now, &extract);
+                // The digests cover only shared keys, like the log.
+                if let Some(log) = &mut self.change_log
+                    && self.store.history.digests() != before
+                {
+                    log.add_extract(&extract);
+                }
             }
         }
     }

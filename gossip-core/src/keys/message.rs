@@ -99,7 +99,7 @@ pub(crate) struct HistoryPage<'a> {
     pub(crate) place: Option<HistoryPosition>,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) extracts: &'a [u8],
-    /// In a request, the digest of the sender's expiries. A sender without it keeps none.
+    /// In a request, the digest of the sender's expiries, unless that is 0.
     #[serde(serialize_with = "serialize_appended", skip_deserializing)]
     pub(crate) expiry_digest: Option<[u8; 8]>,
 }

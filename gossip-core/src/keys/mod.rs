@@ -23,6 +23,7 @@
 //! | --- | --- |
 //! | [`message`], [`encode`] | The wire format |
 //! | [`overflow`] | Pauses anti-entropy while peers have keys that exceed this node's limits |
+//! | [`persist`] | Logs changes for the keys file, and restores them |
 //! | [`drift`] | Detects clock skew |
 //! | [`annotations`], [`survey`] | Publish keyrings and zone RTTs in reserved keys |
 //!
@@ -59,6 +60,7 @@ mod handle;
 pub(crate) mod message;
 mod new_id;
 mod overflow;
+mod persist;
 mod signatures;
 pub(crate) mod store;
 mod survey;
@@ -74,6 +76,7 @@ use alloc::vec::Vec;
 use drift::PeerClocks;
 use message::KeysMessage;
 use overflow::{Cause, Overflow};
+use persist::ChangeLog;
 use store::{OwnWriter, Store};
 use survey::Survey;
 use sync::Synchronizer;
@@ -119,6 +122,8 @@ pub(crate) struct ReplicatedKeys {
     /// The causes for which `Refused` has been emitted during this overflow.
     reported_causes: Vec<Cause>,
     overflow: Option<Overflow>,
+    /// `None` unless the driver keeps a log.
+    change_log: Option<ChangeLog>,
 }
 
 impl ReplicatedKeys {
@@ -145,6 +150,7 @@ impl ReplicatedKeys {
             store_full_reported: false,
             reported_causes: Vec::new(),
             overflow: None,
+            change_log: None,
         }
     }
 

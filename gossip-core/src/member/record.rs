@@ -34,6 +34,9 @@ const REQUIRED_VERSION: u8 = 4;
 /// The first minor wire version in which a signature can cover a topic's check.
 const SIGNED_CHECK_VERSION: u8 = 5;
 
+/// The first minor wire version whose key histories have expiries.
+const EXPIRY_VERSION: u8 = 5;
+
 /// The lifecycle stage that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) enum Phase {
@@ -280,6 +283,11 @@ impl<A> Member<A> {
     /// Returns whether the member can verify a signature that covers a topic's check.
     pub(crate) fn verifies_topic_checks(&self) -> bool {
         self.claim.versions[1] >= SIGNED_CHECK_VERSION
+    }
+
+    /// Returns whether the member tells expiries from removals in a key history.
+    pub(crate) fn keeps_expiries(&self) -> bool {
+        self.claim.versions[1] >= EXPIRY_VERSION
     }
 
     pub(crate) fn is_live_in(&self, group: Group) -> bool {

@@ -285,6 +285,21 @@ impl<A: Address> Node<A> {
         )
     }
 
+    /// Returns the changes of shared keys since the last call, for an append-only log.
+    ///
+    /// The first call starts to record them. From then on they accumulate in memory, so call this whenever
+    /// [`Keys::unexported_bytes`](crate::Keys::unexported_bytes) is not zero.
+    ///
+    /// Begin a log with the result of one call, followed by an [export](Self::export_shared_keys) at the same `now`.
+    /// Each [page](Self::export_shared_page) of an export needs such a call before it. Then append the later results,
+    /// and pass the whole log to [`restore_shared_keys`](Self::restore_shared_keys), with the time since the last call
+    /// as `away`. A restarted node must begin a new log.
+    #[must_use = "the changes are returned once"]
+    pub fn export_shared_changes(&mut self, now: Instant) -> Vec<u8> {
+        let now = now.max(self.membership.state.now);
+        self.attached.keys.get_mut().map(|keys| keys.take_changes(now)).unwrap_or_default()
+    }
+
     fn frame_for_seed(&mut self, drafts: &mut [Draft]) -> Vec<u8> {
         let mut frame = Vec::new();
         let own = self.local().address().clone();

@@ -230,11 +230,29 @@ impl<'a, A: Address> Keys<'a, A> {
         Some(self.0.membership.state.table.by_short(short)?.member.id)
     }
 
-    /// Returns whether a barrier from [`Node::keys_barrier`] has completed. A barrier also completes if no live peer
-    /// has a key-value store.
+    /// Returns whether a barrier from [`Node::keys_barrier`] has completed.
+    ///
+    /// It needs no peer if every other member with a key-value store has left or been forgotten. A dead member may be
+    /// alive behind a partition, so the barrier then waits until a peer responds.
     #[must_use]
     pub fn has_passed(self, barrier: Barrier) -> bool {
-        self.is_complete_and(|keys| keys.has_passed(&self.0.membership, barrier))
+        let own = self.0.local().id();
+        let mut peers = self.0.members().filter(|member| member.id() != own && member.has_keys());
+        let is_last = peers.all(|member| member.status() == Status::Left);
+        self.is_complete_and(|keys| keys.has_passed(barrier, is_last))
+    }
+
+    /// Like [`has_passed`](Self::has_passed), but always needs a peer. Use it if the node has seeds that it has yet to
+    /// reach.
+    #[must_use]
+    pub fn is_confirmed(self, barrier: Barrier) -> bool {
+        self.is_complete_and(|keys| keys.has_passed(barrier, false))
+    }
+
+    /// Returns whether this node is leaving or has left, and a peer that stays has confirmed its shared keys.
+    #[must_use]
+    pub fn is_handed_over(self) -> bool {
+        self.0.attached.keys.get().is_some_and(ReplicatedKeys::is_handed_over)
     }
 
     /// Returns whether the node refuses no keys and meets a condition. A node without a store always does.
@@ -280,6 +298,12 @@ impl<A: Address> Keys<'_, A> {
     #[must_use]
     pub fn restore_lacks_history(self) -> bool {
         self.store().is_some_and(|store| store.restore_lacks_history)
+    }
+
+    /// Returns the size of the changes that [`Node::export_shared_changes`] has yet to return, in bytes.
+    #[must_use]
+    pub fn unexported_bytes(self) -> usize {
+        self.0.attached.keys.get().map_or(0, ReplicatedKeys::unexported_bytes)
     }
 
     /// Returns a fingerprint of only the shared keys and their tombstones.
@@ -406,7 +430,7 @@ impl<A: Address> Node<A> {
     /// A node without the key-value store appends nothing, so do not overwrite an earlier export with its result.
     ///
     /// The time taken is proportional to the number of keys. Use [`export_shared_page`](Self::export_shared_page) to
-    /// export incrementally.
+    /// export incrementally, and [`export_shared_changes`](Self::export_shared_changes) to keep an export current.
     pub fn export_shared_keys(&self, now: Instant, bytes: &mut Vec<u8>) {
         let mut place = Some(0);
         while let Some(next) = place {

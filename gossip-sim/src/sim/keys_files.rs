@@ -5,8 +5,8 @@ use crate::host::keys_file::KeysFile;
 
 /// Keys files: persist shared keys across restarts.
 impl Sim {
-    /// Makes every host save its node's shared keys to a simulated file, like the `keys_file` option of the runtime
-    /// adapters.
+    /// Makes every host save its node's shared keys to a simulated file. Unlike the log of the runtime adapters, it
+    /// is a periodic export, so a crash loses recent changes.
     ///
     /// The file is written within five seconds of a change, and loaded when the node restarts. This also enables wall
     /// clocks, as [`sleep`](Self::sleep) does.

@@ -35,6 +35,13 @@ impl Store {
         self.expiring.entry(&self.find(writer_id, key)?).map(|(end, _)| end)
     }
 
+    /// Moves the expiry of the key in a slot, if it has one, on this node only.
+    pub(crate) fn move_expiry(&mut self, slot: u32, to: Instant) {
+        if let Some(&timing) = self.expiring.get(&slot) {
+            self.expiring.set(slot, to, timing);
+        }
+    }
+
     pub(crate) fn next_expiry(&self) -> Option<Instant> {
         crate::time::earliest([self.expiring.next(), self.tombstones.next()])
     }

@@ -135,6 +135,10 @@ impl History {
         self.totals.expiry_digest
     }
 
+    pub(crate) fn digests(&self) -> [u64; 2] {
+        [self.digest(), self.expiry_digest()]
+    }
+
     /// Returns the number of missing ranges.
     pub(crate) fn gaps(&self) -> usize {
         self.totals.gaps
@@ -352,6 +356,11 @@ impl<'a> Extract<'a> {
             bytes.extend(range.first.to_le_bytes());
             bytes.extend(range.last.to_le_bytes());
         }
+    }
+
+    /// Appends this extract as it was read.
+    pub(super) fn append_to(&self, bytes: &mut Vec<u8>) {
+        Self::write(self.of, self.range, &self.missing().collect::<Vec<_>>(), bytes);
     }
 
     /// Decodes extracts until one is malformed or out of order. A page therefore cannot repeat a sequence.

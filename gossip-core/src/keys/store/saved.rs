@@ -1,4 +1,7 @@
-//! The export format: the history of shared keys, then the keys themselves, as length-prefixed entries.
+//! The export format: a series of length-prefixed entries.
+//!
+//! An export has the history of shared keys, then the keys themselves. A [log of changes](crate::keys::persist) also
+//! has times.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -17,6 +20,9 @@ const LENGTH: usize = 4;
 /// Flag in the length prefix that marks a history entry.
 const HISTORY: u32 = 1 << 31;
 
+/// The prefix of a time, which is longer than any record. The node's time follows, as 64 bits of microseconds.
+const TIME: u32 = 1 << 30;
+
 /// Limits of one export page, which bound how long a driver holds its lock.
 const PAGE_SLOTS: usize = 1_024;
 const PAGE_BYTES: usize = 1 << 18;
@@ -27,6 +33,8 @@ pub(crate) enum Saved<'a> {
     Key(KeyRecord<'a>),
     /// Extracts of the history.
     History(&'a [u8]),
+    /// The time at which the keys after it had their ages.
+    Time(Instant),
 }
 
 impl Store {
@@ -54,7 +62,7 @@ impl Store {
             if self.records.get(slot).is_some_and(StoredKey::is_shared)
                 && let Some(record) = self.record(slot, NOT_A_RUMOR, now)
             {
-                append(bytes, &record);
+                append_key(bytes, &record);
             }
         }
         None
@@ -64,20 +72,35 @@ impl Store {
         if self.history.len() == 0 {
             return;
         }
-        let start = bytes.len() + LENGTH;
-        bytes.resize(start, 0);
         let extent_of =
             |of: &Sequence, _, _| if of.is_shared { Extent::All } else { Extent::Nothing };
-        let mut position = Some(HistoryPosition::FIRST);
-        while let Some(next) = position {
-            position = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
-        }
-        let len = (bytes.len() - start) as u32 | HISTORY;
-        bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());
+        append_history(bytes, |bytes| {
+            let mut position = Some(HistoryPosition::FIRST);
+            while let Some(next) = position {
+                position = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
+            }
+        });
     }
 }
 
-fn append(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
+fn append_history(bytes: &mut Vec<u8>, write_extracts: impl FnOnce(&mut Vec<u8>)) {
+    let start = bytes.len() + LENGTH;
+    bytes.resize(start, 0);
+    write_extracts(bytes);
+    let len = (bytes.len() - start) as u32 | HISTORY;
+    bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());
+}
+
+pub(crate) fn append_extract(bytes: &mut Vec<u8>, extract: &Extract<'_>) {
+    append_history(bytes, |bytes| extract.append_to(bytes));
+}
+
+pub(crate) fn append_time(bytes: &mut Vec<u8>, time: Instant) {
+    bytes.extend(TIME.to_le_bytes());
+    bytes.extend(time.as_micros().to_le_bytes());
+}
+
+pub(crate) fn append_key(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
     let start = bytes.len() + LENGTH;
     let longest = KeyRecord::OVERHEAD + record.key.len() + record.value.len();
     bytes.resize(start + longest, 0);
@@ -106,6 +129,9 @@ pub(crate) fn read_saved(bytes: &[u8]) -> impl Iterator<Item = Option<Saved<'_>>
 
 fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
     let len = reader.fixed32()?;
+    if len == TIME {
+        return Some(Saved::Time(Instant::from_micros(u64::from_le_bytes(reader.array()?))));
+    }
     let body = reader.slice(usize::try_from(len & !HISTORY).ok()?)?;
     if len & HISTORY != 0 {
         return Extract::is_well_formed(body).then_some(Saved::History(body));
@@ -115,11 +141,12 @@ fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
 }
 
 /// Ages a record by the node's `downtime`. A tombstone keeps its age, because peers that were down still need it.
-pub(crate) fn with_added_age(record: KeyRecord<'_>, downtime: Duration) -> KeyRecord<'_> {
-    if record.deleted {
-        return record;
-    }
-    let age = downtime.saturating_add(Duration::from_millis(record.age.into()));
+pub(crate) fn with_downtime(record: KeyRecord<'_>, downtime: Duration) -> KeyRecord<'_> {
+    if record.deleted { record } else { with_added_age(record, downtime) }
+}
+
+pub(crate) fn with_added_age(record: KeyRecord<'_>, time: Duration) -> KeyRecord<'_> {
+    let age = time.saturating_add(Duration::from_millis(record.age.into()));
     // The age that does not fit 32 bits is deducted from the extra TTL.
     let excess = u64::try_from(age.as_millis() - u128::from(millis(age))).unwrap_or(u64::MAX);
     KeyRecord {
@@ -157,8 +184,8 @@ mod tests {
     #[test]
     fn longest_record_round_trips() {
         let mut bytes = vec![];
-        append(&mut bytes, &record(&[1; 255]));
-        append(&mut bytes, &record(&[2]));
+        append_key(&mut bytes, &record(&[1; 255]));
+        append_key(&mut bytes, &record(&[2]));
         let read: Vec<_> = read_saved(&bytes).collect();
         assert_eq!(read, [&[1; 255][..], &[2]].map(|key| Some(Saved::Key(record(key)))));
         let cut = read_saved(&bytes[..bytes.len() - 1]);
@@ -168,14 +195,14 @@ mod tests {
     #[test]
     fn key_ages_beyond_32_bits_and_tombstone_does_not_age() {
         let after = |downtime| {
-            let record = with_added_age(record(b"a"), downtime);
+            let record = with_downtime(record(b"a"), downtime);
             (record.age, record.extra_ttl)
         };
         assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, ExtraTtl(u64::MAX)));
         assert_eq!(after(Duration::from_secs(7)), (u32::MAX, ExtraTtl(u64::MAX - 2_000)));
         assert_eq!(after(Duration::MAX), (u32::MAX, ExtraTtl(0)));
         let tombstone = KeyRecord { deleted: true, ..record(b"a") };
-        assert_eq!(with_added_age(tombstone, Duration::MAX), tombstone);
+        assert_eq!(with_downtime(tombstone, Duration::MAX), tombstone);
     }
 
     #[test]
@@ -188,7 +215,7 @@ mod tests {
             KeyRecord { value: Value::Absent(300), ..record(b"a") },
         ] {
             let mut bytes = vec![];
-            append(&mut bytes, &refused);
+            append_key(&mut bytes, &refused);
             assert_eq!(read_saved(&bytes).collect::<Vec<_>>(), [None]);
         }
     }
@@ -197,8 +224,8 @@ mod tests {
         #[test]
         fn reading_stops_at_the_first_malformed_entry(bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut whole = vec![];
-            append(&mut whole, &record(&[1; 9]));
-            append(&mut whole, &record(b"b"));
+            append_key(&mut whole, &record(&[1; 9]));
+            append_key(&mut whole, &record(b"b"));
             let index = flip.index(whole.len());
             whole[index] = whole[index].wrapping_add(bytes.len() as u8);
             for bytes in [bytes, whole] {

@@ -27,9 +27,9 @@ impl ReplicatedKeys {
         self.sync.last_barrier
     }
 
-    pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
-        let is_alone = base.state.table.peer_count(Group::Keys) == 0;
-        (is_alone || barrier <= self.sync.passed_barrier) && !self.sync.state.is_joining()
+    /// Returns whether peers have confirmed a barrier, or none needs to because this node `is_last`.
+    pub(crate) fn has_passed(&self, barrier: Barrier, is_last: bool) -> bool {
+        (is_last || barrier <= self.sync.passed_barrier) && !self.sync.state.is_joining()
     }
 
     /// Returns whether the keys have converged: this node recently had its peers' keys, and they have its writes.
@@ -75,6 +75,10 @@ impl ReplicatedKeys {
             self.sync.begin_round(base.state.now);
             self.advance_round(base);
         }
+    }
+
+    pub(crate) fn is_handed_over(&self) -> bool {
+        self.sync.handover == Some(Handover::Confirmed)
     }
 
     /// Reports a leave whose hand-over was not confirmed. The last member of a cluster reports nothing, unless a dead

@@ -101,14 +101,17 @@ fn only_an_isolated_node_forgets_a_live_peer() {
 }
 
 #[test]
-fn barrier_waits_while_isolated() {
+fn barrier_waits_while_isolated_unless_all_peers_are_forgotten() {
     for cause in CAUSES {
         let mut sim = cluster(8, cause);
         isolate(&mut sim, cause);
         sim.command(0, |node, now| node.set_key(now, Scope::Shared, b"new", b"1", None)).unwrap();
         let barrier = sim.command(0, |node, now| node.keys_barrier(now));
         let has_passed = |sim: &Sim| sim.node(0).keys().has_passed(barrier);
-        assert_eq!(sim.run_until(60 * SECOND, has_passed), None, "{cause:?}");
+        let is_forgotten = matches!(cause, Cause::Operator);
+        assert_eq!(sim.run_until(60 * SECOND, has_passed).is_some(), is_forgotten, "{cause:?}");
+        let has_passed = |sim: &Sim| sim.node(0).keys().is_confirmed(barrier);
+        assert!(!has_passed(&sim), "{cause:?}");
         sim.heal();
         assert!(sim.run_until(30 * SECOND, has_passed).is_some(), "{cause:?}");
         assert!((1..8).any(|peer| sim.node(peer).keys().get_shared(b"new").is_some()));
