@@ -61,7 +61,6 @@ pub mod error;
 pub mod events;
 pub mod fence;
 pub mod files;
-mod import;
 pub mod keys;
 pub mod lease;
 pub mod metrics;

@@ -198,11 +198,11 @@ pub(crate) fn keys_overflow(node: NodeId, error: &KeysFileError) {
 }
 
 pub(crate) fn keys_moved_aside(node: NodeId, file: &Path) {
-    warn!(
-        %node,
-        file = %file.display(),
-        "moved the keys file aside; it is restored if the node restarts with the matching cluster name"
-    );
+    warn!(%node, file = %file.display(), "moved the damaged keys file aside");
+}
+
+pub(crate) fn keys_torn(node: NodeId, file: &Path) {
+    warn!(%node, file = %file.display(), "dropped the incomplete end of the keys file, which is normal only after a crash");
 }
 
 pub(crate) fn keys_without_history(node: NodeId, copy: &Path) {

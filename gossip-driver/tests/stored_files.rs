@@ -30,7 +30,7 @@ fn snapshot_of_version_2_marks_the_last_member() {
 /// Returns a node that has restored a keys file as soon as it was written.
 fn restored(name: &str) -> Node<SocketAddr> {
     let config = Config::lan();
-    let saved = KeysFile::new(stored(name), "shop", &config).load().unwrap().unwrap();
+    let saved = KeysFile::new(stored(name), "shop").load().unwrap().unwrap();
     let local = Local::new(
         NodeId::from_u128(1),
         Epoch::new(1).unwrap(),
@@ -73,4 +73,12 @@ fn keyring_has_both_keys() {
     let text = std::fs::read_to_string(stored("ring")).unwrap();
     let ring: KeyRing = text.parse().unwrap();
     assert_eq!(ring.keys().len(), 2);
+}
+
+#[test]
+fn keys_file_of_version_2_has_a_checkpoint_and_a_log() {
+    let node = restored("keys-2");
+    let keys: Vec<_> = node.keys().iter().map(|it| (it.key, it.value)).collect();
+    assert_eq!(keys, [(&b"lasting"[..], &b"ten days"[..]), (b"logged", b"2"), (b"saved", b"1")]);
+    assert!(node.keys().expires_at(None, b"lasting").is_some());
 }

@@ -100,7 +100,7 @@ fn health_check_finds_its_tag_in_the_file() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn mount_point_is_written_in_place_for_tags_but_not_for_an_export() {
+fn mount_point_is_written_in_place_for_tags_and_for_an_export() {
     let dir = Rc::new(tempfile::tempdir().unwrap());
     for file in ["outside.json", "tags.json"] {
         fs::write(dir.path().join(file), "").unwrap();
@@ -121,11 +121,10 @@ fn mount_point_is_written_in_place_for_tags_but_not_for_an_export() {
     let saved = "{\n  \"zone\": \"b\"\n}\n";
     assert_eq!(agent.file("outside.json"), saved);
 
-    // A backup is never written in place, where a full disk would destroy the previous one.
     let mut export = mount(r#"exec "$0" kv export tags.json --agent=socket"#);
     let (status, text) = outcome(export.arg(env!("CARGO_BIN_EXE_gossip")));
-    assert!(status == 1 && text.contains("cannot write tags.json"), "{text}");
-    assert_eq!(agent.file("outside.json"), saved);
+    assert_eq!(status, 0, "{text}");
+    assert!(agent.file("outside.json").contains("gossip-kv/1"));
 }
 
 #[test]

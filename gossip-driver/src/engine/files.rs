@@ -1,21 +1,21 @@
 //! Writes the snapshot and the keys file, off the driver's thread.
 
 use std::error::Error;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
 
 use super::{Engine, State};
+use crate::error::KeysFileError;
 use crate::files::Snapshot;
-use crate::files::keys_writer::KeysWriter;
+use crate::files::keys_log::Batch;
+use crate::files::keys_writer::{Flush, KeysWriter};
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::resolver::spawn_thread;
+use crate::shared::DriverState;
 use crate::trace::{self, Entry};
-use crate::{Report, Warning};
-
-/// Pause between two pages of keys, in which the driver can take the lock.
-const PAGE_PAUSE: Duration = Duration::from_micros(100);
+use crate::{Pending, Report, Warning};
 
 impl Engine {
     /// Writes files on a thread of its own, since a disk may take long. A paused clock would not wait for it.
@@ -62,32 +62,89 @@ impl Engine {
         });
     }
 
-    /// Writes the shared keys, if there is a file for them.
+    /// Writes batches to the keys file, if there is one, until none is due.
     pub(crate) fn save_keys(&self) {
-        // The state is read under the file lock, so an older state never overwrites a newer one.
-        let _file_lock = self.file_lock.lock();
-        let begin = self.instant();
-        let (file, mut export) = {
-            let state = self.shared.lock();
-            if !state.owns_files() {
-                return;
-            }
-            let Some(writer) = &state.keys_writer else { return };
-            let export = writer.export(&state.node, self.now(), self.link.clock.wall());
-            (writer.file.clone(), export)
-        };
-        while export.read(&self.shared.lock().node, self.now()) {
-            // Locking again immediately would starve the driver.
-            thread::sleep(PAGE_PAUSE);
+        let log = self.shared.lock().keys_writer.as_ref().map(|writer| Arc::clone(&writer.log));
+        let Some(log) = log else { return };
+        let mut log = log.lock();
+        while let Some(batch) = self.next_keys_batch() {
+            let result = log.write(&batch);
+            let finish = |state: &mut State, now| {
+                let Some(mut writer) = state.keys_writer.take() else { return };
+                writer.finish_batch(now, &batch, result);
+                state.report_write(writer.file.path(), writer.write_error());
+                state.keys_writer = Some(writer);
+            };
+            // A log subscriber may panic, which must not end the writes.
+            let _ = catch_unwind(AssertUnwindSafe(|| self.shared.update(finish)));
+            self.keys_written.notify();
         }
-        let result = export.save(&file);
-        // The command wakes the driver, which otherwise does not know of the next period.
-        self.shared.command(|state, now| {
-            state.report_write(file.path(), result.as_ref().err());
-            if let Some(writer) = &mut state.keys_writer {
-                writer.finish_write(now, self.instant() - begin, result);
-            }
-        });
+    }
+
+    fn next_keys_batch(&self) -> Option<Batch> {
+        let mut state = self.shared.lock();
+        let owns_files = state.owns_files() && state.driver != DriverState::Stopped;
+        let State { keys_writer, node, .. } = &mut *state;
+        let writer = keys_writer.as_mut().filter(|_| owns_files)?;
+        let batch = writer.next_batch(self.now(), self.link.clock.wall(), node);
+        let has_deadline = writer.deadline(node).is_some();
+        drop(state);
+        if has_deadline {
+            self.link.wake_driver();
+        }
+        batch
+    }
+
+    /// Writes the last changes of a node that is stopping, on this thread.
+    pub(crate) fn save_last_keys(&self) {
+        if let Some(writer) = &mut self.shared.lock().keys_writer {
+            writer.on_stop();
+        }
+        self.save_keys();
+    }
+
+    /// Like [`save_last_keys`](Self::save_last_keys), but blocks only if a change is not on disk yet.
+    pub(crate) fn save_unsaved_keys(&self) {
+        let is_unsaved = |state: &State| {
+            state.keys_writer.as_ref().is_some_and(|it| it.has_unsaved(&state.node))
+        };
+        if self.shared.view(is_unsaved) {
+            self.save_last_keys();
+        }
+    }
+
+    /// Starts to write the changes so far. Returns `None` without a keys file.
+    pub(crate) fn begin_flush(self: &Arc<Self>) -> Option<Flush> {
+        let mut state = self.shared.lock();
+        let State { keys_writer, node, .. } = &mut *state;
+        let writer = keys_writer.as_mut()?;
+        let flush = writer.begin_flush(node);
+        let needs_thread = writer.needs_thread(self.now(), node);
+        drop(state);
+        if needs_thread {
+            self.spawn_file_write(Self::save_keys);
+        }
+        Some(flush)
+    }
+
+    /// Waits until the changes so far are on disk, or a write fails.
+    pub(crate) fn flush(self: &Arc<Self>) -> Pending<Result<(), Arc<KeysFileError>>> {
+        let file = self.shared.view(|state| Some(state.keys_writer.as_ref()?.file.clone()));
+        let Some((file, flush)) = file.zip(self.begin_flush()) else {
+            return Pending::ready(Ok(()));
+        };
+        let shared = Arc::clone(&self.shared);
+        Pending::new(&self.keys_written, move || {
+            shared.view(|state| {
+                let has_stopped = state.driver == DriverState::Stopped;
+                let outcome = state
+                    .keys_writer
+                    .as_ref()
+                    .and_then(|writer| writer.outcome(flush, has_stopped));
+                let stopped = || file.failed("write", io::Error::other("the node has stopped"));
+                outcome.or_else(|| has_stopped.then(|| Err(Arc::new(stopped()))))
+            })
+        })
     }
 }
 

@@ -196,7 +196,7 @@ impl Driven for Engine {
             state.seeds.deadline(),
             state.seed_probes.deadline(),
             state.snapshot_writer.as_ref().and_then(|writer| writer.deadline),
-            state.keys_writer.as_ref().and_then(|writer| writer.deadline),
+            state.keys_writer.as_ref().and_then(|writer| writer.deadline(&state.node)),
             #[cfg(feature = "metrics")]
             Some(self.exporter.due()),
         ];
@@ -220,7 +220,8 @@ impl Driven for Engine {
                 let restored = seeds.restored();
                 let snapshot = snapshot_writer.as_mut();
                 let snapshot = snapshot.is_some_and(|writer| writer.is_stale(now, node, restored));
-                let keys = keys_writer.as_mut().is_some_and(|writer| writer.is_stale(now, node));
+                let keys =
+                    keys_writer.as_mut().is_some_and(|writer| writer.needs_thread(now, node));
                 (seeds.take_names(now, node), snapshot, keys, seed_probes)
             });
         #[cfg(feature = "metrics")]

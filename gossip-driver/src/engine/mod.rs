@@ -63,7 +63,9 @@ pub struct Engine {
     pub(crate) streams: Pools,
     #[cfg(feature = "metrics")]
     pub(crate) exporter: Exporter,
-    /// Held while a file is being written.
+    /// Notified after each write to the keys file, and at the end.
+    keys_written: Notifier,
+    /// Held while the snapshot is being written.
     file_lock: Mutex<()>,
     /// Whether a signal has asked the node to leave.
     #[cfg(feature = "signal")]
@@ -97,6 +99,7 @@ impl Engine {
             streams: Pools::default(),
             #[cfg(feature = "metrics")]
             exporter,
+            keys_written: Notifier::default(),
             file_lock: Mutex::default(),
             #[cfg(feature = "signal")]
             is_signalled: AtomicBool::new(false),
@@ -182,7 +185,7 @@ impl Engine {
         if may_block {
             self.spawn_file_write(|engine| {
                 let save = || {
-                    engine.save_keys();
+                    engine.save_last_keys();
                     engine.save_snapshot();
                 };
                 // A log subscriber may panic, which must not leave callers waiting for the shutdown.
@@ -210,6 +213,7 @@ impl Engine {
             state.revisions.on_stop();
             state.has_delivered = true;
         });
+        self.keys_written.notify();
         #[cfg(feature = "metrics")]
         self.export_metrics();
     }

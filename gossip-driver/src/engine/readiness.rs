@@ -76,6 +76,10 @@ impl Readiness {
         self.has_converged
     }
 
+    pub(super) fn has_had_peer(&self) -> bool {
+        self.has_had_peer
+    }
+
     pub(crate) fn only_awaits_vote(&self) -> bool {
         self.has_converged && self.awaits_vote()
     }
@@ -187,9 +191,16 @@ impl Waiter {
             (JoinProgress::Searching, _) if has_converged => Ok(()),
             (JoinProgress::Searching | JoinProgress::Joining, _) => Err(NotReady::NoMember),
             (_, None) => Err(NotReady::MembersNotConverged),
-            (_, Some(barrier)) if node.keys().has_passed(barrier) => Ok(()),
+            (_, Some(barrier)) if has_exchanged_keys(node, barrier) => Ok(()),
             _ if node.keys().joining_seed().is_some() => Err(NotReady::MembersNotConverged),
             (_, Some(_)) => Err(NotReady::KeysNotConverged),
         }
     }
+}
+
+/// Returns whether a barrier has passed. Readiness needs no copy of this node's writes, so it ignores dead members.
+fn has_exchanged_keys(node: &Node, barrier: Barrier) -> bool {
+    let own = node.local().id();
+    let has_live_replica = || node.live_members().any(|it| it.id() != own && it.has_keys());
+    node.keys().has_passed(barrier) || (!has_live_replica() && node.keys().is_caught_up())
 }

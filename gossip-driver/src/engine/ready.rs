@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::Instant;
+use gossip_core::{Barrier, Instant};
 
 use super::State;
 use super::readiness::JoinProgress;
@@ -57,6 +57,16 @@ impl State {
             }
             _ => JoinProgress::Joined,
         }
+    }
+
+    /// Returns whether a barrier has passed. It needs a peer if a seed may lead to one, even if no member is listed.
+    pub(crate) fn has_passed(&self, barrier: Barrier) -> bool {
+        // Once the node has had a peer, the member list supersedes the saved members and the seeds of joins.
+        let may_find_peer = self.seeds.address_lists().any(|seed| self.is_other(seed))
+            || self.joins.own_seeds.is_asking()
+            || (!self.readiness.has_had_peer() && self.has_other_seeds());
+        let keys = self.node.keys();
+        if may_find_peer { keys.is_confirmed(barrier) } else { keys.has_passed(barrier) }
     }
 
     /// Returns the saved members that readiness waits for.

@@ -220,6 +220,7 @@ impl Protocol for State {
         self.node.set_wall_clock(now, wall);
         if has_jumped {
             self.log.push(Entry::ClockStep);
+            self.keys_writer.iter_mut().for_each(KeysWriter::record_time);
             self.reseed();
             self.reseed_leases(now, LeaseLoss::ClockStep);
         }
@@ -231,6 +232,8 @@ impl Protocol for State {
         let mut wakes_driver = !served.is_empty();
         wakes_driver |= self.serve_direct(now);
         wakes_driver |= self.advance_readiness(now);
+        wakes_driver |=
+            self.keys_writer.as_mut().is_some_and(|writer| writer.on_input(now, &mut self.node));
         let mut notifiers = take(&mut self.topic_subscribers.due);
         notifiers.extend(served);
         notifiers.append(&mut self.direct.due);

@@ -1,6 +1,7 @@
 //! Nodes of the driver in virtual time, without an adapter.
 
 mod alias;
+mod barrier;
 mod connections;
 mod files;
 mod guarantees;
@@ -25,7 +26,6 @@ use socket2::{Domain, Socket, Type};
 
 use super::driven::Driven;
 use super::*;
-use crate::files::KeysFile;
 use crate::keys::KeyChange;
 use crate::testing::listener::Listener;
 use crate::testing::logged::{capture_logs, with_log};
@@ -283,18 +283,6 @@ fn stopped_node_refuses_keys_and_ends_watches() {
     gossip.shutdown().wait();
     assert_eq!(watch.iter().count(), 0);
     assert_eq!(gossip.keys().remove(Scope::Own, "a"), Err(CommandError::Stopped));
-}
-
-#[test]
-fn running_node_writes_its_shared_keys() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("keys");
-    let nodes = [start("127.0.0.2:7946", |builder| builder.keys_file(&path))];
-    let file = KeysFile::new(&path, "orders", &Config::lan());
-    assert_eq!(file.load().unwrap().unwrap().bytes, []);
-    nodes[0].1.handle.keys().set(Scope::Shared, "a", "1").unwrap();
-    run(&nodes, Duration::from_secs(6));
-    assert_ne!(file.load().unwrap().unwrap().bytes, []);
 }
 
 /// A name whose lookup fails without a query.

@@ -186,14 +186,27 @@ pub enum SnapshotError {
 
 /// An error from reading or writing the [keys file](crate::Builder::keys_file).
 ///
-/// The node renames an unusable file with the suffix `.unused`, followed by a number if that name is taken, and logs
+/// The node renames a damaged file with the suffix `.unused`, followed by a number if that name is taken, and logs
 /// the new path.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum KeysFileError {
-    /// The file is damaged, belongs to another cluster, or has an unknown version.
-    #[error("the keys file {} was ignored: it is damaged or belongs to another cluster", .0.display())]
+    /// The file is damaged, or has an unknown version.
+    #[error("the keys file {} is damaged, so some or all of its keys were not restored", .0.display())]
     Damaged(PathBuf),
+    /// The file belongs to another cluster, which fails the start.
+    #[error(
+        "the keys file {} belongs to {}: correct the cluster name, use another path, or move the file away",
+        path.display(),
+        cluster.as_ref().map_or("another cluster, or is damaged".into(), |name| format!("the cluster {name:?}"))
+    )]
+    #[non_exhaustive]
+    OtherCluster {
+        /// The path of the file.
+        path: PathBuf,
+        /// The name of that cluster. A file of version 1 does not record it, and may be damaged instead.
+        cluster: Option<String>,
+    },
     /// The file exceeds a limit, so the node loaded only the keys that fit. It retries the rest at each start.
     #[error(
         "some saved keys exceed `{setting}` and are kept in {}: raise the limit and restart to restore them",

@@ -3,34 +3,26 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use crc::{CRC_32_ISCSI, Crc, Digest};
-use gossip_core::Config;
-
+use super::disk::{Disk, System};
+use super::frame::{self, CHECKSUM};
+use super::replace::{follow_links, ignore_missing};
+use super::{read, with_suffix};
 use crate::error::KeysFileError;
-use crate::files::{read, replace, with_suffix};
 
-/// First byte of a file: the version of its format. Version 1 covers files with and without a history; any further
-/// change of the bytes needs a new version.
-const VERSION: u8 = 1;
+/// First byte of a file: the version of its format. Any change of the bytes needs a new version.
+pub(super) const VERSION: u8 = 2;
 
-/// Bytes before the keys: the version, and the time of writing.
-const HEADER: usize = 9;
+/// The number of bytes that are read at a time, until the file has proved to be a keys file. Garbage must not exhaust
+/// the memory.
+const CHUNK: u64 = 1 << 20;
 
-/// Last four bytes of a file: the checksum of the cluster's name and of all bytes before.
-const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
-
-/// Maximum size of a file without keys, in bytes.
-const EMPTY: u64 = 64;
-
-/// Maximum overhead of a key or tombstone in bytes, including its history.
-const PER_KEY: u64 = 1_024;
-
-/// Number of moved-aside files that a node searches for its own.
+/// Number of suffixes that a node tries for overflow files, beyond which it stops at the first gap.
 const MAX_MOVED: usize = 16;
 
-/// Suffixes of a file that the node cannot use, and of one that exceeds its limits.
+/// Suffixes of a damaged file, and of one that exceeds the node's limits.
 const UNUSED: &str = ".unused";
 const OVERFLOW: &str = ".overflow";
 
@@ -38,35 +30,61 @@ const OVERFLOW: &str = ".overflow";
 ///
 /// # Format
 ///
-/// | Bytes | Content |
+/// The file has the format version (the byte 2), followed by frames:
+///
+/// 1. One with the cluster name.
+/// 2. The checkpoint: the pages of an [export](gossip_core::Node::export_shared_page), and the changes during it.
+/// 3. An empty one.
+/// 4. The log: one for each batch of [changes](gossip_core::Node::export_shared_changes).
+///
+/// | Bytes | Content of a frame, with little-endian numbers |
 /// | --- | --- |
-/// | 1 | The format version, 1 |
-/// | 8 | [`SavedKeys::written_at`], little-endian |
-/// | Any | [`SavedKeys::bytes`] |
-/// | 4 | The CRC-32C of the cluster name followed by all preceding bytes, little-endian |
+/// | 4 | The length of the body |
+/// | 8 | [`SavedKeys::written_at`] |
+/// | 4 | The CRC-32C of the body |
+/// | 4 | The CRC-32C of the frame's offset in the file (8 bytes), followed by the fields above |
+/// | Any | The body |
+///
+/// A frame of the log is synced before the next is written. A bad frame is therefore a torn write if no intact one
+/// follows, and damage otherwise.
+///
+/// Version 1 has the byte 1, `written_at`, an export, and the CRC-32C of the cluster name followed by those bytes.
 #[derive(Clone, Debug)]
 pub struct KeysFile {
     path: PathBuf,
-    cluster: String,
-    /// Maximum size of a file within the limits, in bytes.
-    max_size: u64,
+    pub(super) cluster: String,
+    pub(super) disk: Arc<dyn Disk>,
 }
 
 /// The contents of a [`KeysFile`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SavedKeys {
-    /// The time of the write in milliseconds since 1970, or zero if the wall clock was not set.
+    /// The time of the last write in milliseconds since 1970, or zero if the wall clock was not set.
     pub written_at: u64,
-    /// The output of [`Node::export_shared_keys`](gossip_core::Node::export_shared_keys).
+    /// The input for [`Node::restore_shared_keys`](gossip_core::Node::restore_shared_keys).
     pub bytes: Vec<u8>,
+    /// How the log ends. `bytes` has only the changes before a torn or damaged frame.
+    pub end: LogEnd,
+}
+
+/// How the log in a [`KeysFile`] ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LogEnd {
+    /// With an intact frame.
+    Intact,
+    /// With a bad frame, as after a crash during a write.
+    Torn,
+    /// With a bad frame that intact ones follow.
+    Damaged,
 }
 
 impl SavedKeys {
     /// Creates the contents of a keys file.
     #[must_use]
     pub fn new(written_at: u64, bytes: Vec<u8>) -> Self {
-        Self { written_at, bytes }
+        Self { written_at, bytes, end: LogEnd::Intact }
     }
 
     /// Returns the age of the file by the wall clock, unless that is earlier or either time is unknown.
@@ -79,102 +97,107 @@ impl SavedKeys {
 }
 
 impl KeysFile {
-    /// Creates a handle to the file at `path`, for a node with the given cluster name and configuration.
+    /// Creates a handle to the file at `path`, for a node with the given cluster name.
     #[must_use]
-    pub fn new(path: impl Into<PathBuf>, cluster: impl Into<String>, config: &Config) -> Self {
-        let keys = &config.keys;
-        let records = PER_KEY * u64::from(keys.max);
-        // Each node keeps 12.5% headroom for replicated keys.
-        let max_size = (keys.max_bytes as u64 / 8 * 9).saturating_add(records + EMPTY);
-        Self { path: path.into(), cluster: cluster.into(), max_size }
+    pub fn new(path: impl Into<PathBuf>, cluster: impl Into<String>) -> Self {
+        Self { path: path.into(), cluster: cluster.into(), disk: Arc::new(System) }
     }
 
     /// Reads the file, or returns `None` if it does not exist.
     ///
     /// # Errors
     ///
-    /// Returns an error if the file cannot be read, is damaged, or belongs to another cluster.
+    /// Returns an error if the file cannot be read, has no intact checkpoint, or belongs to another cluster.
     pub fn load(&self) -> Result<Option<SavedKeys>, KeysFileError> {
-        let bytes = match self.read() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            bytes => bytes.map_err(|source| self.failed("read", source))?,
+        let start = ignore_missing(read(&self.path, CHUNK));
+        let Some(start) = start.map_err(|source| self.failed("read", source))? else {
+            return Ok(None);
         };
-        let saved = bytes.and_then(|bytes| self.decode(bytes));
-        saved.map(Some).ok_or_else(|| KeysFileError::Damaged(self.path.clone()))
+        match (start.first(), frame::decode(&start, 1)) {
+            (Some(&VERSION), Some(name)) => {
+                self.ensure_own(&start[name.body.clone()])?;
+                self.load_frames(name.body.end).map(Some)
+            }
+            (Some(1), None) => self.load_version_1().map(Some),
+            _ => Err(self.damaged()),
+        }
     }
 
-    /// Reads the file, unless it is both oversized and damaged: garbage must not exhaust the memory.
-    fn read(&self) -> io::Result<Option<Vec<u8>>> {
+    fn ensure_own(&self, cluster: &[u8]) -> Result<(), KeysFileError> {
+        if cluster == self.cluster.as_bytes() {
+            return Ok(());
+        }
+        let cluster = Some(String::from_utf8_lossy(cluster).into_owned());
+        Err(KeysFileError::OtherCluster { path: self.path.clone(), cluster })
+    }
+
+    /// Joins the bodies of the frames from `offset` on.
+    fn load_frames(&self, mut offset: usize) -> Result<SavedKeys, KeysFileError> {
+        let mut bytes = fs::read(&self.path).map_err(|source| self.failed("read", source))?;
+        let mut len = 0;
+        let mut written_at = 0;
+        let mut has_checkpoint = false;
+        while let Some(frame) = frame::decode(&bytes, offset) {
+            offset = frame.body.end;
+            written_at = frame.written_at;
+            has_checkpoint |= frame.body.is_empty();
+            bytes.copy_within(frame.body.clone(), len);
+            len += frame.body.len();
+        }
+        // A part of a checkpoint has the history of keys that it lacks, which would make them count as removed.
+        if !has_checkpoint {
+            return Err(self.damaged());
+        }
+        let end = if offset == bytes.len() {
+            LogEnd::Intact
+        } else if (offset..bytes.len()).any(|later| frame::decode(&bytes, later).is_some()) {
+            LogEnd::Damaged
+        } else {
+            LogEnd::Torn
+        };
+        bytes.truncate(len);
+        Ok(SavedKeys { written_at, bytes, end })
+    }
+
+    fn load_version_1(&self) -> Result<SavedKeys, KeysFileError> {
+        let unreadable = |source| self.failed("read", source);
+        if !self.has_version_1_checksum().map_err(unreadable)? {
+            // That checksum cannot tell another cluster from damage, and refusing to start loses nothing.
+            return Err(KeysFileError::OtherCluster { path: self.path.clone(), cluster: None });
+        }
+        let bytes = fs::read(&self.path).map_err(unreadable)?;
+        let fields =
+            bytes.get(1..bytes.len().saturating_sub(4)).and_then(<[u8]>::split_first_chunk);
+        let (written_at, export) = fields.ok_or_else(|| self.damaged())?;
+        Ok(SavedKeys::new(u64::from_le_bytes(*written_at), export.to_vec()))
+    }
+
+    fn has_version_1_checksum(&self) -> io::Result<bool> {
         let mut file = File::open(&self.path)?;
-        let len = file.metadata()?.len();
-        if len > self.max_size {
-            let mut digest = self.digest();
-            let mut chunk = Vec::new();
-            let mut checksum = [0; 4];
-            let mut content = (&file).take(len - checksum.len() as u64);
-            while (&mut content).take(1 << 16).read_to_end(&mut chunk)? > 0 {
-                digest.update(&chunk);
-                chunk.clear();
-            }
-            file.read_exact(&mut checksum)?;
-            if digest.finalize() != u32::from_le_bytes(checksum) {
-                return Ok(None);
-            }
+        let mut content = (&file).take(file.metadata()?.len().saturating_sub(4));
+        let mut digest = CHECKSUM.digest();
+        digest.update(self.cluster.as_bytes());
+        let mut chunk = Vec::new();
+        while (&mut content).take(CHUNK).read_to_end(&mut chunk)? > 0 {
+            digest.update(&chunk);
+            chunk.clear();
         }
-        read(&self.path, len.max(self.max_size)).map(Some)
+        file.read_to_end(&mut chunk)?;
+        Ok(chunk == digest.finalize().to_le_bytes())
     }
 
-    fn decode(&self, mut bytes: Vec<u8>) -> Option<SavedKeys> {
-        let (content, &checksum) = bytes.split_last_chunk()?;
-        let (&[version, written_at @ ..], _) = content.split_first_chunk::<HEADER>()?;
-        let is_whole = u32::from_le_bytes(checksum) == self.checksum([content]);
-        if version != VERSION || !is_whole {
-            return None;
-        }
-        bytes.truncate(content.len());
-        bytes.drain(..HEADER);
-        Some(SavedKeys { written_at: u64::from_le_bytes(written_at), bytes })
+    /// Returns the path for a damaged file, which overwrites no earlier one.
+    pub(super) fn unused_path(&self) -> PathBuf {
+        self.moved_paths(UNUSED).find(|path| !path.exists()).expect("there are names enough")
     }
 
-    /// Replaces the file atomically.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the file cannot be written.
-    pub fn save(&self, saved: &SavedKeys) -> Result<(), KeysFileError> {
-        let written_at = saved.written_at.to_le_bytes();
-        let checksum = self.checksum([&[VERSION][..], &written_at, &saved.bytes]).to_le_bytes();
-        let parts = [&[VERSION][..], &written_at, &saved.bytes, &checksum];
-        replace(&self.path, &parts).map_err(|source| self.failed("write", source))
-    }
-
-    /// Moves the file aside without overwriting earlier ones. Returns its new path.
-    pub(crate) fn move_aside(&self) -> Result<PathBuf, KeysFileError> {
-        let free =
-            self.moved_paths(UNUSED).find(|path| !path.exists()).expect("there are names enough");
-        self.move_to(&free).map(|()| free)
-    }
-
-    pub(crate) fn move_to(&self, path: &Path) -> Result<(), KeysFileError> {
-        fs::rename(&self.path, path).map_err(|source| self.failed("move aside", source))
-    }
-
-    /// Restores the last file of this cluster that was moved aside, in case the node ran with another cluster name for
-    /// a while. Returns whether there was such a file.
-    pub(crate) fn restore_moved(&self) -> Result<bool, KeysFileError> {
-        let is_own = |path: &PathBuf| {
-            let file = Self { path: path.clone(), ..self.clone() };
-            matches!(file.load(), Ok(Some(_)))
-        };
-        let Some(own) = self.moved_paths(UNUSED).take(MAX_MOVED).filter(is_own).last() else {
-            return Ok(false);
-        };
-        let moved = fs::rename(own, &self.path);
-        moved.map(|()| true).map_err(|source| self.failed("take back", source))
+    pub(super) fn move_to(&self, path: &Path) -> Result<(), KeysFileError> {
+        let moved = self.disk.rename(&follow_links(&self.path), path);
+        moved.map_err(|source| self.failed("move aside", source))
     }
 
     /// Returns the files that exceeded the limits at earlier starts, oldest first, and the path for the next one.
-    pub(crate) fn overflow_files(&self) -> (Vec<Self>, PathBuf) {
+    pub(super) fn overflow_files(&self) -> (Vec<Self>, PathBuf) {
         let paths = self.moved_paths(OVERFLOW).enumerate();
         let paths = paths.take_while(|(index, path)| *index < MAX_MOVED || path.exists());
         let paths: Vec<_> = paths.filter(|(_, path)| path.exists()).collect();
@@ -183,47 +206,57 @@ impl KeysFile {
         (paths.into_iter().map(|(_, path)| Self { path, ..self.clone() }).collect(), next)
     }
 
-    /// Returns the copy that is kept of a file without a history.
-    pub(crate) fn old(&self) -> Self {
-        Self { path: with_suffix(&self.path, ".old"), ..self.clone() }
+    /// Returns the path of the copy that is kept of a file without a history.
+    pub(super) fn old_path(&self) -> PathBuf {
+        with_suffix(&self.path, ".old")
     }
 
-    /// Iterates over the paths for files that are moved aside.
+    /// Iterates over the paths for files that are moved aside. They are beside a symlink's target, on the same disk.
     fn moved_paths(&self, suffix: &'static str) -> impl Iterator<Item = PathBuf> {
+        let target = follow_links(&self.path);
         let names = (2..).map(move |number| format!("{suffix}.{number}"));
         let names = std::iter::once(suffix.to_owned()).chain(names);
-        names.map(|name| with_suffix(&self.path, &name))
+        names.map(move |name| with_suffix(&target, &name))
     }
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    fn digest(&self) -> Digest<'static, u32> {
-        let mut digest = CHECKSUM.digest();
-        digest.update(self.cluster.as_bytes());
-        digest
+    pub(super) fn damaged(&self) -> KeysFileError {
+        KeysFileError::Damaged(self.path.clone())
     }
 
-    fn checksum<const N: usize>(&self, parts: [&[u8]; N]) -> u32 {
-        let mut digest = self.digest();
-        parts.iter().for_each(|part| digest.update(part));
-        digest.finalize()
-    }
-
-    fn failed(&self, action: &'static str, source: io::Error) -> KeysFileError {
+    pub(crate) fn failed(&self, action: &'static str, source: io::Error) -> KeysFileError {
         KeysFileError::File { path: self.path.clone(), action, source }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
+    const CHECKPOINT: &[u8] = b"checkpoint";
+
     fn file(folder: &Path, cluster: &str) -> KeysFile {
-        KeysFile::new(folder.join("keys"), cluster, &Config::lan())
+        KeysFile::new(folder.join("keys"), cluster)
+    }
+
+    /// Returns the bytes of a file with a checkpoint and these batches, and the offset of each batch.
+    fn with_log(file: &KeysFile, batches: &[&[u8]]) -> (Vec<u8>, Vec<usize>) {
+        file.save(&SavedKeys::new(1, CHECKPOINT.into())).unwrap();
+        let mut bytes = fs::read(file.path()).unwrap();
+        let mut offsets = Vec::new();
+        for batch in batches {
+            offsets.push(bytes.len());
+            bytes.extend(frame::encode(bytes.len() as u64, 1, &[batch]));
+        }
+        (bytes, offsets)
+    }
+
+    fn load(file: &KeysFile, bytes: &[u8]) -> Result<SavedKeys, KeysFileError> {
+        fs::write(file.path(), bytes).unwrap();
+        file.load().map(Option::unwrap)
     }
 
     #[test]
@@ -239,29 +272,59 @@ mod tests {
     }
 
     #[test]
-    fn any_damage_and_other_cluster_are_detected() {
+    fn any_flipped_bit_before_the_last_frame_is_damage() {
         let folder = tempfile::tempdir().unwrap();
-        let of = |cluster| file(folder.path(), cluster);
-        of("orders").save(&SavedKeys::new(1, vec![7; 20])).unwrap();
-        let whole = fs::read(of("orders").path()).unwrap();
-        let flipped = (0..8 * whole.len()).map(|bit| {
+        let file = file(folder.path(), "orders");
+        let (whole, offsets) = with_log(&file, &[b"one", b"two", b"three"]);
+        for bit in 0..8 * offsets[2] {
             let mut bytes = whole.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            bytes
-        });
-        let cut = (0..whole.len()).map(|len| whole[..len].to_vec());
-        for bytes in flipped.chain(cut) {
-            fs::write(of("orders").path(), &bytes).unwrap();
-            assert!(matches!(of("orders").load(), Err(KeysFileError::Damaged(_))), "{bytes:?}");
+            let loaded = load(&file, &bytes);
+            if bit / 8 < offsets[0] {
+                assert!(matches!(loaded, Err(KeysFileError::Damaged(_))), "bit {bit}");
+                continue;
+            }
+            let intact: &[u8] = if bit / 8 < offsets[1] { b"" } else { b"one" };
+            let saved = loaded.unwrap();
+            assert!(
+                saved.end == LogEnd::Damaged && saved.bytes == [CHECKPOINT, intact].concat(),
+                "bit {bit}"
+            );
         }
-        fs::write(of("orders").path(), &whole).unwrap();
-        assert!(matches!(of("other").load(), Err(KeysFileError::Damaged(_))));
-        let mut small = Config::lan();
-        (small.keys.max, small.keys.max_bytes) = (0, 0);
-        of("orders").save(&SavedKeys::new(1, vec![7; 100])).unwrap();
-        let small = KeysFile::new(of("orders").path(), "orders", &small);
-        assert!(matches!(small.load(), Ok(Some(_))), "its size is no damage");
-        fs::write(small.path(), [7; 100]).unwrap();
-        assert_eq!(small.read().unwrap(), None);
+    }
+
+    #[test]
+    fn cut_checkpoint_is_damage_and_cut_log_is_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = file(folder.path(), "orders");
+        // The torn batch holds frames itself, as a value can.
+        let (inner, _) = with_log(&file, &[b"inner"]);
+        let (whole, offsets) = with_log(&file, &[&inner]);
+        for len in 0..whole.len() {
+            for padding in [0, 100] {
+                let loaded = load(&file, &[&whole[..len], &vec![0xaa; padding]].concat());
+                if len < offsets[0] {
+                    assert!(matches!(loaded, Err(KeysFileError::Damaged(_))), "{len} bytes");
+                } else {
+                    let saved = loaded.unwrap();
+                    let end =
+                        if len + padding == offsets[0] { LogEnd::Intact } else { LogEnd::Torn };
+                    assert_eq!((&saved.bytes[..], saved.end), (CHECKPOINT, end), "{len} bytes");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn other_cluster_is_named_unless_the_file_has_version_1() {
+        let folder = tempfile::tempdir().unwrap();
+        let (version_2, _) = with_log(&file(folder.path(), "shop"), &[]);
+        let version_1 = include_bytes!("../../tests/stored/keys");
+        for (bytes, name) in [(&version_2[..], Some("shop")), (version_1, None)] {
+            let error = load(&file(folder.path(), "other"), bytes).unwrap_err();
+            assert!(
+                matches!(&error, KeysFileError::OtherCluster { cluster, .. } if cluster.as_deref() == name)
+            );
+        }
     }
 }

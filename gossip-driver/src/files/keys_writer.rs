@@ -1,402 +1,245 @@
-//! Restores shared keys at startup, and decides when to write them.
+//! Decides what to write to the keys file and when, and tracks which changes are on disk.
+//!
+//! One thread at a time takes a [`Batch`] with all changes since the last one, and syncs it (group commit). When the
+//! log has outgrown its checkpoint, each batch also brings a page of a new checkpoint, so writes never wait for a whole
+//! one.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::Instant;
+use parking_lot::Mutex;
 
-use crate::clock::Clock;
+use super::keys_log::{Batch, KeysLog, Page};
+use super::{KeysFile, frame};
+use crate::Node;
 use crate::error::KeysFileError;
-use crate::files::{KeysFile, SavedKeys, is_disk_full};
-use crate::{Node, trace};
 
-/// Time between two checks whether the file is out of date.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Minimum time between batches that nobody waits for, such as those of replicated writes.
+const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Factor by which the time between two writes exceeds the time that a write takes.
-const IDLE_FACTOR: u32 = 20;
+/// Time from a failed write to the next attempt.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Number of rewrites per grace period. After a restart, tombstones and TTLs continue from the ages in the file.
-const REWRITES_PER_GRACE: u32 = 8;
+/// The factor by which the log may exceed its checkpoint. Checkpoints then add at most half to the bytes written.
+const LOG_FACTOR: usize = 2;
+
+/// The size up to which the log of a small store may grow regardless.
+const MIN_LOG_BYTES: usize = 1 << 20;
+
+/// The size beyond which changes that wait for a slow disk are dropped from memory, for a checkpoint to cover them.
+const MAX_PENDING_BYTES: usize = 64 << 20;
+
+/// A pending flush.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Flush {
+    /// The batch that has the last change before it.
+    batch: u64,
+    /// The number of failed writes before it.
+    failures: u64,
+}
 
 /// A node's keys file and its write schedule.
 pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
-    /// The fingerprint of the keys in the file, and when it was written; `None` if the last write has failed.
-    written: Option<(u64, Instant)>,
-    /// The content of a file without a history, until a copy of it is written.
-    unwritten_copy: Option<Arc<SavedKeys>>,
-    /// When to check whether the file is out of date; `None` while a thread writes it.
-    pub(crate) deadline: Option<Instant>,
+    /// Locked by the thread that writes, before the node's state.
+    pub(crate) log: Arc<Mutex<KeysLog>>,
+    /// Whether a thread has been started that will look for the next batch.
+    has_thread: bool,
+    /// When the next batch may begin, if nobody waits for it.
+    next_at: Instant,
+    /// The deadline after the last input.
+    announced: Option<Instant>,
+    /// The number of the last batch with changes that was taken, that is on disk, and that somebody waits for.
+    taken: u64,
+    saved: u64,
+    awaited: u64,
+    /// Whether the next batch is needed for its time, even without changes.
+    needs_time: bool,
+    /// Whether the next batch is due at once, however the one in progress ends.
+    is_stopping: bool,
+    /// Whether the log lacks changes that only a checkpoint from its first page on can supply.
+    has_gap: bool,
+    /// Whether the log has all changes up to the last batch.
+    can_append: bool,
+    next_page: Option<usize>,
+    checkpoint_len: usize,
+    pub(super) log_len: usize,
+    failures: u64,
+    /// The error of the last write, until the changes are on disk again.
+    failure: Option<Arc<KeysFileError>>,
     /// Whether the file was damaged at the start.
     pub(crate) was_damaged: bool,
     /// The last error.
     pub(crate) error: Option<Arc<KeysFileError>>,
 }
 
-/// A write in progress. The keys are read one page at a time.
-pub(crate) struct Export {
-    saved: SavedKeys,
-    /// The old file, to be copied before it is replaced.
-    copy: Option<Arc<SavedKeys>>,
-    fingerprint: u64,
-    at: Instant,
-    /// Where the next page begins.
-    next: Option<usize>,
-}
-
-impl Export {
-    /// Reads some more keys, for less than a millisecond. Returns whether there are more.
-    pub(crate) fn read(&mut self, node: &Node, now: Instant) -> bool {
-        self.next =
-            self.next.and_then(|at| node.export_shared_page(now, at, &mut self.saved.bytes));
-        self.next.is_some()
-    }
-
-    pub(crate) fn save(self, file: &KeysFile) -> Result<Self, KeysFileError> {
-        if let Some(copy) = &self.copy {
-            file.old().save(copy)?;
-        }
-        file.save(&self.saved)?;
-        Ok(self)
-    }
-}
-
 impl KeysWriter {
-    /// Restores the keys from the file, and rewrites it.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read, or cannot be written for another reason than a full disk.
-    pub(crate) fn start(
-        clock: &Clock,
-        node: &mut Node,
-        file: KeysFile,
-    ) -> Result<Self, KeysFileError> {
-        let id = node.local().id();
-        let now = clock.now();
-        let mut writer = Self {
-            file: file.clone(),
-            written: None,
-            unwritten_copy: None,
-            deadline: Some(now + CHECK_INTERVAL),
+    /// Creates a writer whose first batch begins a checkpoint.
+    pub(super) fn new(now: Instant, file: KeysFile, log: KeysLog) -> Self {
+        Self {
+            file,
+            log: Arc::new(Mutex::new(log)),
+            has_thread: false,
+            next_at: now,
+            announced: None,
+            taken: 0,
+            saved: 0,
+            awaited: 0,
+            needs_time: false,
+            is_stopping: false,
+            has_gap: true,
+            can_append: false,
+            next_page: None,
+            checkpoint_len: 0,
+            log_len: 0,
+            failures: 0,
+            failure: None,
             was_damaged: false,
             error: None,
-        };
-        match writer.restore(clock, node, &file) {
-            Ok(restored) => trace::keys_restored(id, restored),
-            Err(error @ KeysFileError::File { .. }) => return Err(error),
-            Err(error) => {
-                trace::keys_file(id, &error);
-                trace::keys_moved_aside(id, &file.move_aside()?);
-                writer.was_damaged = true;
-                writer.error = Some(Arc::new(error));
-                if file.restore_moved()? {
-                    match writer.restore(clock, node, &file) {
-                        Ok(restored) => trace::keys_restored(id, restored),
-                        Err(_) => drop(file.move_aside()?),
-                    }
-                }
-            }
-        }
-        let merged = writer.restore_overflow(clock, node)?;
-        // Discard the events for the restored keys, because there is no subscriber yet.
-        while node.poll_event().is_some() {}
-        let mut export = writer.export(node, now, clock.wall());
-        while export.read(node, now) {}
-        match export.save(&file) {
-            Err(error) if !is_disk_full(&error) => return Err(error),
-            result => writer.finish_write(clock.now(), Duration::ZERO, result),
-        }
-        if writer.written.is_some() {
-            // A file that remains is merged again at the next start.
-            for file in merged {
-                let _ = std::fs::remove_file(file.path());
-            }
-        }
-        Ok(writer)
-    }
-
-    /// Keeps the restored file if it exceeds a limit, and merges the files that earlier starts kept. Returns those that
-    /// now fit.
-    fn restore_overflow(
-        &mut self,
-        clock: &Clock,
-        node: &mut Node,
-    ) -> Result<Vec<KeysFile>, KeysFileError> {
-        let (earlier, next) = self.file.overflow_files();
-        if let Some(setting) = node.keys().restore_limit() {
-            self.file.move_to(&next)?;
-            self.report_overflow(node, next, setting);
-        }
-        let mut merged = Vec::new();
-        // The history of a newer file keeps the removed keys of an older one from reappearing.
-        for file in earlier.into_iter().rev() {
-            match self.restore(clock, node, &file).map(|_| node.keys().restore_limit()) {
-                Ok(None) => merged.push(file),
-                Ok(Some(setting)) => self.report_overflow(node, file.path().to_owned(), setting),
-                Err(error) => trace::keys_file(node.local().id(), &error),
-            }
-        }
-        Ok(merged)
-    }
-
-    fn report_overflow(&mut self, node: &Node, path: PathBuf, setting: &'static str) {
-        let error = KeysFileError::Overflow { path, setting };
-        trace::keys_overflow(node.local().id(), &error);
-        self.error = Some(Arc::new(error));
-    }
-
-    /// Restores the keys regardless of the file's age, because peers know which keys were removed since.
-    fn restore(
-        &mut self,
-        clock: &Clock,
-        node: &mut Node,
-        file: &KeysFile,
-    ) -> Result<usize, KeysFileError> {
-        let Some(saved) = file.load()? else { return Ok(0) };
-        let away = saved.age(clock.wall()).unwrap_or_default();
-        let restored = node.restore_shared_keys(clock.now(), &saved.bytes, away);
-        let restored = restored.map_err(|_| KeysFileError::Damaged(file.path().to_owned()))?;
-        if node.keys().restore_lacks_history() {
-            trace::keys_without_history(node.local().id(), self.file.old().path());
-            self.unwritten_copy = Some(Arc::new(saved));
-        }
-        Ok(restored)
-    }
-
-    /// Begins to read the keys for a write.
-    pub(crate) fn export(&self, node: &Node, now: Instant, wall: Option<u64>) -> Export {
-        Export {
-            saved: SavedKeys::new(wall.unwrap_or(0), Vec::new()),
-            copy: self.unwritten_copy.clone(),
-            fingerprint: node.keys().shared_fingerprint(),
-            at: now,
-            next: Some(0),
         }
     }
 
     /// Returns the error of the last write, if it failed.
     pub(crate) fn write_error(&self) -> Option<&KeysFileError> {
-        if self.written.is_none() { self.error.as_deref() } else { None }
+        self.failure.as_deref()
     }
 
-    /// Returns whether to write the file now.
-    pub(crate) fn is_stale(&mut self, now: Instant, node: &Node) -> bool {
-        if self.deadline.is_none_or(|deadline| deadline > now) {
-            return false;
+    /// Makes the file record the current time, against which a restart measures TTLs.
+    pub(crate) fn record_time(&mut self) {
+        self.needs_time = true;
+    }
+
+    /// Makes a last batch due, even after a failure. Its frame also shows that the one before it was not torn.
+    pub(crate) fn on_stop(&mut self) {
+        self.record_time();
+        self.is_stopping = true;
+    }
+
+    /// Bounds the memory of the changes that wait. Returns whether the driver has yet to learn of a deadline.
+    pub(crate) fn on_input(&mut self, now: Instant, node: &mut Node) -> bool {
+        if node.keys().unexported_bytes() > MAX_PENDING_BYTES {
+            drop(node.export_shared_changes(now));
+            self.taken += 1;
+            self.has_gap = true;
         }
-        let fresh = node.config().keys.grace / REWRITES_PER_GRACE;
-        let is_stale = self.written.is_none_or(|(fingerprint, at)| {
-            now.saturating_duration_since(at) >= fresh
-                || fingerprint != node.keys().shared_fingerprint()
-        });
-        self.deadline = (!is_stale).then_some(now + CHECK_INTERVAL);
-        is_stale
+        let deadline = self.deadline(node);
+        std::mem::replace(&mut self.announced, deadline) != deadline && deadline.is_some()
     }
 
-    /// Records the result of a write, and schedules the next check.
-    pub(crate) fn finish_write(
+    /// Asks for the changes so far to be written without delay.
+    pub(crate) fn begin_flush(&mut self, node: &Node) -> Flush {
+        self.awaited = self.taken + u64::from(node.keys().unexported_bytes() > 0);
+        Flush { batch: self.awaited, failures: self.failures }
+    }
+
+    pub(crate) fn has_unsaved(&self, node: &Node) -> bool {
+        self.saved < self.taken || node.keys().unexported_bytes() > 0
+    }
+
+    pub(crate) fn is_saved(&self, flush: Flush) -> bool {
+        self.saved >= flush.batch
+    }
+
+    /// Returns the result of a flush, once its changes are on disk or a write has failed since it began.
+    pub(crate) fn outcome(
+        &self,
+        flush: Flush,
+        has_stopped: bool,
+    ) -> Option<Result<(), Arc<KeysFileError>>> {
+        if self.is_saved(flush) {
+            return Some(Ok(()));
+        }
+        self.failure.clone().filter(|_| has_stopped || self.failures > flush.failures).map(Err)
+    }
+
+    /// Returns when the next batch is due, if there is anything to write.
+    fn due(&self, node: &Node) -> Option<Instant> {
+        let has_work = self.has_gap || self.needs_time || node.keys().unexported_bytes() > 0;
+        let is_awaited = self.awaited > self.saved && self.failure.is_none();
+        if self.is_stopping || self.next_page.is_some() || (has_work && is_awaited) {
+            return Some(Instant::ORIGIN);
+        }
+        has_work.then_some(self.next_at)
+    }
+
+    /// Returns when to call [`needs_thread`](Self::needs_thread).
+    pub(crate) fn deadline(&self, node: &Node) -> Option<Instant> {
+        self.due(node).filter(|_| !self.has_thread)
+    }
+
+    /// Returns whether the caller must start a thread, which then takes batches until none is due.
+    pub(crate) fn needs_thread(&mut self, now: Instant, node: &Node) -> bool {
+        let is_needed = self.deadline(node).is_some_and(|deadline| deadline <= now);
+        self.has_thread |= is_needed;
+        is_needed
+    }
+
+    /// Takes the next batch, if one is due. The caller holds the [`log`](Self::log) until it has finished the batch.
+    pub(crate) fn next_batch(
         &mut self,
         now: Instant,
-        took: Duration,
-        result: Result<Export, KeysFileError>,
+        wall: Option<u64>,
+        node: &mut Node,
+    ) -> Option<Batch> {
+        if self.due(node).is_none_or(|due| due > now) {
+            self.has_thread = false;
+            return None;
+        }
+        let is_outgrown = self.next_page.is_none()
+            && self.log_len > MIN_LOG_BYTES.max(LOG_FACTOR * self.checkpoint_len);
+        let begins_checkpoint = self.has_gap || is_outgrown;
+        if begins_checkpoint {
+            self.can_append &= !self.has_gap;
+            self.has_gap = false;
+            self.next_page = Some(0);
+            self.checkpoint_len = 0;
+        }
+        let has_changes = node.keys().unexported_bytes() > 0;
+        self.taken += u64::from(has_changes);
+        let mut changes = node.export_shared_changes(now);
+        if begins_checkpoint && !self.can_append {
+            // The pages have these changes. What the disk refused may be far larger than the store.
+            changes = node.export_shared_changes(now);
+        }
+        let appends = self.can_append && (has_changes || self.needs_time);
+        self.needs_time = false;
+        self.is_stopping = false;
+        self.log_len += frame::HEADER + changes.len();
+        let page = self.next_page.map(|place| {
+            let mut bytes = Vec::new();
+            self.next_page = node.export_shared_page(now, place, &mut bytes);
+            self.checkpoint_len += bytes.len();
+            Page { bytes, is_first: begins_checkpoint, is_last: self.next_page.is_none() }
+        });
+        Some(Batch { number: self.taken, written_at: wall.unwrap_or(0), changes, appends, page })
+    }
+
+    /// Records the result of writing a batch.
+    pub(crate) fn finish_batch(
+        &mut self,
+        now: Instant,
+        batch: &Batch,
+        result: Result<(), KeysFileError>,
     ) {
-        self.deadline = Some(now + CHECK_INTERVAL.max(IDLE_FACTOR * took));
-        match result {
-            Ok(Export { fingerprint, at, .. }) => {
-                self.written = Some((fingerprint, at));
-                self.unwritten_copy = None;
-            }
-            Err(error) => {
-                self.written = None;
-                self.error = Some(Arc::new(error));
-            }
+        if let Err(error) = result {
+            self.failure = Some(Arc::new(error));
+            self.error.clone_from(&self.failure);
+            self.failures += 1;
+            self.has_gap = true;
+            self.next_page = None;
+            self.next_at = now + RETRY_INTERVAL;
+            return;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use gossip_core::{Config, Epoch, Local, NodeId, Scope};
-
-    use super::*;
-    use crate::testing::paused;
-
-    fn node() -> Node {
-        node_with(Config::lan(), 0)
-    }
-
-    fn node_with(config: Config, seed: u8) -> Node {
-        let address = "10.0.0.1:1".parse().unwrap();
-        let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
-        Node::new(Instant::ORIGIN, local, config, [seed; 32]).unwrap()
-    }
-
-    fn file(folder: &Path) -> KeysFile {
-        KeysFile::new(folder.join("keys"), "", &Config::lan())
-    }
-
-    /// Writes a file with one key, this long ago.
-    fn write(folder: &Path, clock: &Clock, ago: i64) {
-        write_with_ttl(folder, clock, ago, None);
-    }
-
-    fn write_with_ttl(folder: &Path, clock: &Clock, ago: i64, ttl: Option<Duration>) {
-        let mut node = node();
-        node.set_key(Instant::ORIGIN, Scope::Shared, b"a", b"1", ttl).unwrap();
-        let mut bytes = Vec::new();
-        node.export_shared_keys(Instant::ORIGIN, &mut bytes);
-        let written_at = clock.wall().unwrap().saturating_add_signed(-1_000 * ago);
-        file(folder).save(&SavedKeys::new(written_at, bytes)).unwrap();
-    }
-
-    #[test]
-    fn file_of_any_age_is_used() {
-        let folder = tempfile::tempdir().unwrap();
-        let clock = paused::clock();
-        for ago in [0, 3_500, 400 * 86_400, -60, -400 * 86_400] {
-            write(folder.path(), &clock, ago);
-            let mut node = node();
-            let writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-            assert!(writer.error.is_none() && node.poll_event().is_none());
-            assert_eq!(node.keys().iter().count(), 1, "{ago} s");
+        let ends_checkpoint = batch.page.as_ref().is_some_and(|page| page.is_last);
+        if ends_checkpoint {
+            self.can_append = true;
+            self.log_len = 0;
         }
-    }
-
-    #[test]
-    fn ttl_runs_while_the_node_is_down() {
-        const DAY: i64 = 86_400;
-        let folder = tempfile::tempdir().unwrap();
-        let clock = paused::clock();
-        for (ttl, ago, keys) in [
-            (100, 10, 1),
-            (100, 101, 0),
-            (100, -DAY, 1),
-            (90 * DAY, 89 * DAY, 1),
-            (90 * DAY, 91 * DAY, 0),
-        ] {
-            write_with_ttl(folder.path(), &clock, ago, Some(Duration::from_secs(ttl as u64)));
-            let mut node = node();
-            KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-            assert_eq!(node.keys().iter().count(), keys, "a TTL of {ttl} s after {ago} s");
+        if batch.appends || ends_checkpoint {
+            self.saved = batch.number;
+            self.failure = None;
+            self.next_at = now + BATCH_INTERVAL;
         }
-    }
-
-    /// Starts a node with the keys file in a folder, and returns its shared keys.
-    fn start_in_shop(folder: &Path) -> Vec<(Vec<u8>, Vec<u8>)> {
-        let mut node = node();
-        let file = KeysFile::new(folder.join("keys"), "shop", &Config::lan());
-        KeysWriter::start(&paused::clock(), &mut node, file).unwrap();
-        // The TTL of one key may have run out since the file was stored.
-        let without_ttl = node.keys().iter().filter(|it| it.key != b"lasting");
-        without_ttl.map(|it| (it.key.to_vec(), it.value.to_vec())).collect()
-    }
-
-    const WITHOUT_HISTORY: &[u8] = include_bytes!("../../tests/stored/keys");
-
-    #[test]
-    fn file_without_a_history_is_copied_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let copy = folder.path().join("keys.old");
-        std::fs::write(folder.path().join("keys"), WITHOUT_HISTORY).unwrap();
-        let keys = start_in_shop(folder.path());
-        assert_eq!(keys.len(), 2);
-        assert_eq!(std::fs::read(&copy).unwrap(), WITHOUT_HISTORY);
-
-        std::fs::remove_file(&copy).unwrap();
-        assert_eq!(start_in_shop(folder.path()), keys);
-        assert!(!copy.exists(), "the rewritten file has a history");
-    }
-
-    #[test]
-    fn changes_under_lowered_limits_survive_the_return_of_the_keys() {
-        let folder = tempfile::tempdir().unwrap();
-        let clock = paused::clock();
-        let run = |max: u8, removed: &[u8], set: &[u8]| {
-            let mut node = node_with(Config::lan().with(|it| it.keys.max = max.into()), max);
-            let writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-            let now = clock.now();
-            for &key in removed {
-                assert!(node.remove_key(now, Scope::Shared, &[key]).unwrap());
-            }
-            for &key in set {
-                node.set_key(now, Scope::Shared, &[key], &[max], None).unwrap();
-            }
-            let mut export = writer.export(&node, now, clock.wall());
-            while export.read(&node, now) {}
-            export.save(&writer.file).unwrap();
-            let keys: Vec<_> = node.keys().iter().map(|it| (it.key[0], it.value[0])).collect();
-            (keys, writer.error)
-        };
-        run(9, b"", b"abcde");
-        let (_, error) = run(3, b"a", b"bf");
-        assert!(matches!(
-            error.as_deref(),
-            Some(KeysFileError::Overflow { setting: "keys.max", .. })
-        ));
-        run(1, b"", b"");
-        run(0, b"", b"");
-        let (keys, error) = run(8, b"", b"");
-        assert_eq!(keys, [(b'b', 3), (b'c', 9), (b'd', 9), (b'e', 9), (b'f', 3)]);
-        assert!(error.is_none());
-        assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1, "merged files are deleted");
-    }
-
-    #[test]
-    fn malformed_keys_are_set_aside() {
-        let folder = tempfile::tempdir().unwrap();
-        let clock = paused::clock();
-        let written_at = clock.wall().unwrap();
-        file(folder.path()).save(&SavedKeys::new(written_at, vec![1; 9])).unwrap();
-        let writer = KeysWriter::start(&clock, &mut node(), file(folder.path())).unwrap();
-        assert!(matches!(writer.error.as_deref(), Some(KeysFileError::Damaged(_))));
-        assert!(folder.path().join("keys.unused").exists());
-    }
-
-    #[test]
-    fn wrong_cluster_name_loses_no_keys() {
-        let folder = tempfile::tempdir().unwrap();
-        let clock = paused::clock();
-        write(folder.path(), &clock, 0);
-        let wrong = || KeysFile::new(folder.path().join("keys"), "ordres", &Config::lan());
-        for _ in 0..2 {
-            let mut other = node();
-            KeysWriter::start(&clock, &mut other, wrong()).unwrap();
-            assert_eq!(other.keys().iter().count(), 0);
-            let mut node = node();
-            KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-            assert_eq!(node.keys().iter().count(), 1, "the file is there again");
-        }
-    }
-
-    #[test]
-    fn file_is_written_after_changes_and_with_age() {
-        let folder = tempfile::tempdir().unwrap();
-        let (clock, mut node) = (paused::clock(), node());
-        let mut writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-        let mut now = writer.deadline.unwrap();
-        assert!(!writer.is_stale(now, &node), "nothing has changed");
-        node.set_key(now, Scope::Own, b"a", b"1", None).unwrap();
-        now = writer.deadline.unwrap();
-        assert!(!writer.is_stale(now, &node), "own keys are not stored");
-        node.set_key(now, Scope::Shared, b"a", b"1", None).unwrap();
-        assert!(!writer.is_stale(now, &node), "it is too early");
-        now = writer.deadline.unwrap();
-        assert!(writer.is_stale(now, &node));
-        assert_eq!(writer.deadline, None, "a thread writes it");
-
-        let mut export = writer.export(&node, now, clock.wall());
-        while export.read(&node, now) {}
-        let result = export.save(&writer.file);
-        writer.finish_write(now, Duration::from_secs(1), result);
-        assert_eq!(writer.deadline, Some(now + Duration::from_secs(20)));
-        now = now + Duration::from_secs(20);
-        assert!(!writer.is_stale(now, &node));
-        now = now + Duration::from_secs(450);
-        assert!(writer.is_stale(now, &node), "ages have changed");
     }
 }

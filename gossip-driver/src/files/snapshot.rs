@@ -12,7 +12,8 @@ use serde::Deserialize;
 
 use crate::Node;
 use crate::error::SnapshotError;
-use crate::files::{read, replace, with_suffix};
+use crate::files::replace::Replacement;
+use crate::files::{NEW, read, with_suffix};
 
 /// First byte of a file: the version of its format.
 const VERSION: u8 = 1;
@@ -94,7 +95,7 @@ impl Snapshot {
         let members = &self.members[..self.members.len().min(Self::MAX_MEMBERS)];
         let mut bytes = encode(self.id, self.epoch, members);
         bytes.extend(self.was_last.then_some(VERSION_OF_LAST));
-        replace(path, &[&bytes]).map_err(|source| failed(path, "write", source))
+        Replacement::write_whole(path, NEW, &bytes).map_err(|source| failed(path, "write", source))
     }
 
     /// Reads the file at `path`, or moves a damaged one aside.
@@ -229,15 +230,14 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn only_owner_reads_the_file() {
+    fn only_owner_reads_a_new_file() {
         use std::os::unix::fs::PermissionsExt as _;
 
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("snapshot");
-        for left in [&file, &with_suffix(&file, ".new")] {
-            fs::write(left, "").unwrap();
-            fs::set_permissions(left, fs::Permissions::from_mode(0o666)).unwrap();
-        }
+        let left = with_suffix(&file, NEW);
+        fs::write(&left, "").unwrap();
+        fs::set_permissions(left, fs::Permissions::from_mode(0o666)).unwrap();
         snapshot().save(&file).unwrap();
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     }

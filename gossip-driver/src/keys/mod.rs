@@ -11,7 +11,7 @@ use gossip_core::{CommandError, NodeId, Value};
 
 use crate::error::KeysFileError;
 use crate::trace::Entry;
-use crate::{Engine, Pending};
+use crate::{Engine, Node, Pending};
 
 pub use gossip_core::{KeyLimit, MAX_KEY, Scope};
 
@@ -21,8 +21,8 @@ pub use crate::queues::keys::{KeyChange, KeyValue};
 /// An eventually consistent key-value store, returned by [`Gossip::keys`](crate::Gossip::keys).
 ///
 /// Every member holds a full copy, so reads are local. A write takes effect on this node immediately and replicates in
-/// the background. It is lost if the node crashes before a peer has it, so await [`settled`](Self::settled) after an
-/// important write. Keys and values are bytes.
+/// the background. A crash can lose it until it has reached a peer or the keys file, so await [`settled`](Self::settled)
+/// after an important write. Keys and values are bytes.
 ///
 /// # Scopes
 ///
@@ -49,8 +49,8 @@ pub use crate::queues::keys::{KeyChange, KeyValue};
 /// | --- | --- | --- |
 /// | Key length | 1 to 255 bytes | |
 /// | Value length | About 1 MiB, or one datagram if `requests.enabled` is off | `requests.max_frame` |
-/// | Keys per member | 1,024 node-owned, and 1,024 shared keys that it created | `keys.max_per_member` |
-/// | Bytes per member | 4 MiB | `keys.max_bytes_per_member` |
+/// | Node-owned keys per member | 1,024 | `keys.max_per_member` |
+/// | Bytes of those keys | 4 MiB | `keys.max_bytes_per_member` |
 /// | Keys in the cluster | 131,072 | `keys.max` |
 /// | Bytes in the cluster | 256 MiB | `keys.max_bytes` |
 ///
@@ -176,8 +176,8 @@ impl Keys<'_> {
 
     /// Sets a key that expires on all members after `ttl`.
     ///
-    /// To keep the key, set it again after a third of its TTL. Set a given key either always or never with a TTL,
-    /// because a member that missed the last write could otherwise bring back an earlier value.
+    /// To keep the key, set it again after a third of its TTL. An expiry counts as a removal, so it does not uncover an
+    /// earlier value.
     ///
     /// The TTL keeps running while a machine sleeps on Linux, Android, macOS and Windows. A member whose clock was
     /// frozen, as in a paused VM, shows an expired key until it syncs with a peer.
@@ -199,6 +199,74 @@ impl Keys<'_> {
         self.write(scope, key.as_ref(), value.as_ref(), Some(ttl))
     }
 
+    /// Sets a shared key from a backup, with its remaining TTL.
+    ///
+    /// Unlike [`set`](Self::set), this may use the 12.5% headroom for replicated keys, so the keys of any cluster fit
+    /// into an empty one with the same limits.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`set`](Self::set).
+    pub fn import(
+        self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+        ttl: Option<Duration>,
+    ) -> Result<(), CommandError> {
+        self.0.command_node(|node, now| node.import_key(now, key.as_ref(), value.as_ref(), ttl))
+    }
+
+    /// Changes a key atomically on this node: no other write, local or replicated, comes between the read and the write.
+    ///
+    /// `f` gets the current value, if any, and returns the new one, or `None` to leave the key as it is. It runs without
+    /// a lock, and again if the key has changed meanwhile. The key keeps its expiry. Returns `true` if it was written.
+    ///
+    /// This is not a cluster-wide check-and-set. If two members update a shared key concurrently, the last write wins.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`set`](Self::set).
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # fn run(gossip: gossip_driver::Gossip) -> Result<(), gossip_driver::CommandError> {
+    /// gossip.keys().update(gossip_driver::Scope::Own, "requests", |old| {
+    ///     let count = old.and_then(|old| old.try_into().ok()).map_or(0, u64::from_le_bytes);
+    ///     Some((count + 1).to_le_bytes())
+    /// })?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn update<V: AsRef<[u8]>>(
+        self,
+        scope: Scope,
+        key: impl AsRef<[u8]>,
+        mut f: impl FnMut(Option<&[u8]>) -> Option<V>,
+    ) -> Result<bool, CommandError> {
+        let key = key.as_ref();
+        loop {
+            let old = self.0.read(|node| own_or_shared(node, scope, key).map(KeyValue::from));
+            let old = old.as_ref().map(|old| &old.value[..]);
+            let Some(new) = f(old) else { return Ok(false) };
+            let value = new.as_ref();
+            let written = self.0.command_node(|node, now| {
+                let current = own_or_shared(node, scope, key);
+                if current.map(|it| it.value) != old {
+                    return Ok(false);
+                }
+                let expiry = current.and_then(|it| node.keys().expires_at(it.owner, key));
+                // A TTL of zero would be raised to a millisecond, by which frequent updates could outrun the expiry.
+                let ttl = expiry
+                    .map(|at| at.saturating_duration_since(now).max(Duration::from_micros(1)));
+                node.set_key(now, scope, key, value, ttl).map(|()| true)
+            });
+            if written.inspect_err(|&error| self.log_limit(error, scope, key, value))? {
+                return Ok(true);
+            }
+        }
+    }
+
     fn write(
         self,
         scope: Scope,
@@ -207,7 +275,12 @@ impl Keys<'_> {
         ttl: Option<Duration>,
     ) -> Result<(), CommandError> {
         let written = self.0.command_node(|node, now| node.set_key(now, scope, key, value, ttl));
-        if written == Err(CommandError::StoreFull) {
+        written.inspect_err(|&error| self.log_limit(error, scope, key, value))
+    }
+
+    /// Logs the limit that has refused a write, if one has.
+    fn log_limit(self, error: CommandError, scope: Scope, key: &[u8], value: &[u8]) {
+        if error == CommandError::StoreFull {
             self.0.shared.update(|state, now| {
                 if let Some(limit) = state.node.keys().exceeded_limit(scope, key, value)
                     && state.warning_filter.on_key_limit(now, limit)
@@ -216,7 +289,6 @@ impl Keys<'_> {
                 }
             });
         }
-        written
     }
 
     /// Returns the limit that would make this write fail with [`StoreFull`](CommandError::StoreFull).
@@ -286,24 +358,47 @@ impl Keys<'_> {
             .view(|state| state.node.keys().is_caught_up() && !state.is_joining_or_stopped())
     }
 
-    /// Waits until this node has exchanged all earlier writes with its peers.
+    /// Waits until this node's earlier writes are safe: in its [keys file](crate::Builder::keys_file), if it has one,
+    /// and on a peer.
     ///
-    /// This is a barrier. It resolves to `true` once three peers (or all peers in a smaller cluster) have everything
-    /// this node wrote before the call, and this node has everything they had then. That takes a few RTTs, regardless
-    /// of ongoing writes. It resolves to `false` if the node stops first.
+    /// This is a barrier. It resolves to `true` once three peers (or all live peers in a smaller cluster) have
+    /// everything this node wrote before the call, and this node has everything they had then. That takes a few RTTs,
+    /// regardless of ongoing writes. Once one peer has confirmed, peers that are unreachable or have a full store are
+    /// skipped after a few seconds. It resolves to `false` if the node stops first.
     ///
-    /// Once one peer has confirmed, peers that are unreachable or have a full store are skipped after a few seconds.
-    /// Peers that are marked as dead do not count, so in a partitioned pair it passes without a copy.
-    /// The barrier does not resolve while this node has to reject a peer's key because of its own limits.
-    ///
-    /// It waits for a join in progress, but a node without peers passes it trivially. An application that writes a key
-    /// and exits should await [`Gossip::ready`](crate::Gossip::ready) before the write and this method after it.
+    /// It needs no peer if every other member has left or been forgotten (by [`forget`](crate::Gossip::forget), or
+    /// after `members.retention`), and no other seed is configured.
+    /// Otherwise it waits for one. It also waits while the disk is full, and while this node has to reject
+    /// a peer's key because of its own limits. So use a timeout.
     #[doc(alias = "converged")]
     pub fn settled(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.keys_barrier(now));
+        let flush = self.0.begin_flush();
         self.0.shared.until(move |state| {
-            state.node.keys().has_passed(barrier) && !state.is_joining_or_stopped()
+            let is_saved = |flush| state.keys_writer.as_ref().is_some_and(|it| it.is_saved(flush));
+            flush.is_none_or(is_saved)
+                && state.has_passed(barrier)
+                && !state.is_joining_or_stopped()
         })
+    }
+
+    /// Waits until the [keys file](crate::Builder::keys_file) has all changes of shared keys so far, and is synced.
+    ///
+    /// Concurrent calls share one sync. Without a keys file, this succeeds immediately. To wait for a peer as well, use
+    /// [`settled`](Self::settled).
+    ///
+    /// # Errors
+    ///
+    /// Resolves to the error of the next write, if that fails. The changes stay in effect, and the node keeps retrying.
+    #[doc(alias = "fsync")]
+    pub fn flush(self) -> Pending<Result<(), Arc<KeysFileError>>> {
+        self.0.flush()
+    }
+
+    /// Returns `true` if the node has a [keys file](crate::Builder::keys_file).
+    #[must_use]
+    pub fn has_file(self) -> bool {
+        self.0.shared.view(|state| state.keys_writer.is_some())
     }
 
     /// Watches all node-owned and shared keys that start with `prefix`.
@@ -321,5 +416,13 @@ impl Keys<'_> {
     #[must_use]
     pub fn file_error(self) -> Option<Arc<KeysFileError>> {
         self.0.shared.view(|state| state.keys_writer.as_ref()?.error.clone())
+    }
+}
+
+/// Returns the key that a write by this node would replace.
+fn own_or_shared<'a>(node: &'a Node, scope: Scope, key: &[u8]) -> Option<Value<'a>> {
+    match scope {
+        Scope::Shared => node.keys().get_shared(key),
+        _ => node.keys().get(&node.local().id(), key),
     }
 }

@@ -324,17 +324,19 @@ impl<S> Builder<S> {
     /// Node-owned keys are not persisted. They describe the running process, such as a port it listens on, so set them
     /// again after each start.
     ///
-    /// The node writes the file atomically: at startup, at most every 5 s while it runs, and when it stops. After a
-    /// slow write it pauses for 20 times as long as the write took. If all members lose power at once, changes since
-    /// the last write are lost.
+    /// The node appends each change to the file within about 20 ms, on a separate thread, and when it stops or its last
+    /// handle is dropped. [`Keys::flush`](crate::Keys::flush) and [`Keys::settled`](crate::Keys::settled) wait for
+    /// that. It replaces the file with a checkpoint at startup, and when the log is twice as large as the last
+    /// checkpoint. So allow disk space for four times the size of the keys.
     ///
     /// The file is loaded regardless of its age. TTLs keep running by the wall clock while the node is down, so a clock
     /// that jumps ahead during a restart can expire a key early on all members.
     ///
-    /// A file that is damaged or belongs to another cluster is renamed with the suffix `.unused`, or `.unused.2` and so
-    /// on if that name is taken. If the cluster name was wrong, correct it and restart to restore the file. The node
-    /// logs the move and reports it in [`Keys::file_error`](crate::Keys::file_error). See the [`files`](crate::files)
-    /// module for what happens on a full disk.
+    /// A file of another cluster fails the start. A write that a crash has torn is dropped. A file with other damage is
+    /// renamed with the suffix `.unused`, or `.unused.2` and so on if that name is taken. The node then starts with the
+    /// changes before the damage, or without keys if the checkpoint is damaged. It logs that, and reports it in
+    /// [`Keys::file_error`](crate::Keys::file_error). See the [`files`](crate::files) module for what happens on a full
+    /// disk.
     ///
     /// If the file exceeds the node's limits, the node loads the keys that fit and keeps the file with the suffix
     /// `.overflow`, numbered in the same way. Each start merges such a file, and deletes it once all its keys fit.

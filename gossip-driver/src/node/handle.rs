@@ -27,7 +27,8 @@ use crate::{
 /// A handle to a running node.
 ///
 /// The handle is cheap to clone and can be used from any task or thread. When the last clone is dropped, the node stops
-/// without leaving, which its peers treat as a crash. Call [`leave`](Self::leave) to stop gracefully.
+/// without leaving, which its peers treat as a crash. Call [`leave`](Self::leave) to stop gracefully. If the
+/// [keys file](crate::Builder::keys_file) lacks a change, that drop blocks until it has been written.
 ///
 /// Reads such as [`members`](Self::members) return this node's local view and send nothing. Operations that take time
 /// start when you call the method and return a [`Pending`], which you can await or block on.
@@ -82,6 +83,8 @@ struct StopOnDrop(Arc<Engine>);
 impl Drop for StopOnDrop {
     fn drop(&mut self) {
         self.0.shared.stop();
+        // The process may exit before the driver runs again.
+        self.0.save_unsaved_keys();
     }
 }
 

@@ -270,6 +270,9 @@ impl Options {
         if allows_new_id {
             node.allow_new_id();
         }
+        if self.has_tls && mode == UdpMode::Off {
+            node.trust_senders();
+        }
         if self.rng_seed.is_some() {
             // Otherwise each run would repeat the nonces of the previous one.
             randomness.reseed(&mut node).map_err(Error::System)?;
@@ -289,16 +292,16 @@ impl Options {
         // The next start will pick a greater epoch even if the file is stale, unless the epoch came from the file.
         let may_reuse_epoch = self.epoch != Some(epoch)
             && stored.is_some_and(|stored| stored.get() + 1 == epoch.get());
+        // This goes before the snapshot, which must not change if the files belong to another cluster.
+        let keys_file = self.keys_file.map(|path| KeysFile::new(path, &*self.cluster));
+        let keys_writer =
+            keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
         let snapshot_writer = self
             .snapshot
             .map(|path| {
                 SnapshotWriter::start(clock.now(), path, restored.clone(), error, may_reuse_epoch)
             })
             .transpose()?;
-        let keys_file =
-            self.keys_file.map(|path| KeysFile::new(path, &*self.cluster, node.config()));
-        let keys_writer =
-            keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
         let mut state =
             State::new(&clock, node, leases, randomness, local_address, seeds, restored);
         state.attach_files(clock.now(), snapshot_writer, keys_writer);

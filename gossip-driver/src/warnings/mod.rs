@@ -86,7 +86,7 @@ pub enum Warning {
         /// The operation that failed and the OS error.
         reason: String,
     },
-    /// The snapshot or keys file was moved aside at startup, because it was damaged or belonged to another cluster.
+    /// The snapshot or keys file was moved aside at startup, because it was damaged.
     FileDamaged {
         /// The path, as configured.
         path: PathBuf,
@@ -193,7 +193,7 @@ impl Display for Warning {
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
             Self::FileDamaged { path } => write!(
                 f,
-                "the file {} was moved aside at startup: it is damaged or belongs to another cluster",
+                "the file {} was moved aside at startup: it is damaged",
                 path.display()
             ),
         }

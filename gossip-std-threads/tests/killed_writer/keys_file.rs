@@ -17,7 +17,7 @@ const KEYS: u32 = 64;
 const MISSED: &str = "missed";
 
 fn file(path: &Path) -> KeysFile {
-    KeysFile::new(path, "", &Config::local())
+    KeysFile::new(path, "")
 }
 
 fn start(id: u128, path: &Path) -> Gossip {

@@ -32,7 +32,7 @@ pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) ->
     }
     let total = keys.len();
     let json = export_file::write(keys);
-    // Replacing the file behind standard output would destroy what a shell appends to.
+    // Standard output must not get the summary below.
     if is_stdout(path) {
         return print_line(json);
     }

@@ -1,6 +1,7 @@
 //! Warnings about files, and those raised at startup.
 
 use std::fs;
+use std::path::Path;
 
 use super::*;
 use crate::Events;
@@ -23,7 +24,7 @@ fn failed_writes_are_reported_once_until_one_succeeds() {
         let engine = node.guard.engine();
         let ((), logged) = capture_warnings(|| {
             engine.save_snapshot();
-            engine.save_keys();
+            engine.save_last_keys();
         });
         let warnings = warnings(&mut events);
         assert_eq!(logged, warnings.iter().map(Warning::to_string).collect::<Vec<_>>());
@@ -68,4 +69,80 @@ fn startup_warnings_reach_every_early_subscriber_and_no_late_one() {
     }
     run(&nodes, Duration::from_secs(5));
     assert_eq!(warnings(&mut nodes[0].1.handle.events()), []);
+}
+
+fn saved_value(path: &Path, key: &str) -> Option<Vec<u8>> {
+    let copy = path.with_extension("copy");
+    fs::copy(path, &copy).unwrap();
+    let (_, node) = start("127.0.0.99:1", |builder| builder.keys_file(copy));
+    node.handle.keys().get_shared(key).map(|it| it.value)
+}
+
+#[test]
+fn replicated_write_reaches_the_file_unasked() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("keys");
+    let nodes = [
+        start(SEED, |builder| builder.keys_file(&path)),
+        start("127.0.0.2:1", |it| it.seeds([SEED])),
+    ];
+    run(&nodes, Duration::from_secs(2));
+    nodes[1].1.handle.keys().set(Scope::Shared, "a", "1").unwrap();
+    run(&nodes, 3 * STEP);
+    assert_eq!(saved_value(&path, "a").unwrap(), b"1");
+
+    let bytes = fs::read(&path).unwrap();
+    run(&nodes, Config::lan().keys.grace / 4);
+    assert_eq!(fs::read(&path).unwrap(), bytes, "an idle node writes nothing");
+}
+
+#[test]
+fn dropping_the_last_handle_flushes_without_the_driver() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("keys");
+    let (_, Prepared { handle, guard: _guard, .. }) =
+        start(SEED, |builder| builder.keys_file(&path));
+    handle.keys().set(Scope::Shared, "a", "1").unwrap();
+    drop(handle);
+    assert_eq!(saved_value(&path, "a").unwrap(), b"1");
+}
+
+#[test]
+fn stopped_node_leaves_the_file_to_its_successor() {
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("data");
+    fs::create_dir(&folder).unwrap();
+    let (_, Prepared { handle, guard, .. }) =
+        start(SEED, |builder| builder.keys_file(folder.join("keys")));
+    fs::remove_dir_all(&folder).unwrap();
+    handle.keys().set(Scope::Shared, "a", "1").unwrap();
+    drop(guard);
+    fs::create_dir(&folder).unwrap();
+    handle.engine().clock().advance(Duration::from_secs(60));
+    assert!(handle.keys().flush().wait().is_err());
+    drop(handle);
+    assert_eq!(fs::read_dir(&folder).unwrap().count(), 0);
+}
+
+#[test]
+fn flush_fails_and_barrier_waits_until_the_file_can_be_written() {
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("data");
+    let path = folder.join("keys");
+    fs::create_dir(&folder).unwrap();
+    let nodes = [start(SEED, |builder| builder.keys_file(&path))];
+    let keys = nodes[0].1.handle.keys();
+    fs::remove_dir_all(&folder).unwrap();
+    keys.set(Scope::Shared, "a", "1").unwrap();
+    assert!(keys.flush().wait().is_err());
+    let [early, barrier] = [(); 2].map(|()| keys.settled());
+    let flush = keys.flush();
+    run(&nodes, Duration::from_secs(5));
+    assert!(flush.wait_timeout(Duration::ZERO).unwrap().is_err());
+    assert_eq!(early.wait_timeout(Duration::ZERO), None);
+
+    fs::create_dir(&folder).unwrap();
+    run(&nodes, Duration::from_secs(3));
+    assert_eq!(barrier.wait_timeout(Duration::ZERO), Some(true));
+    assert_eq!(saved_value(&path, "a").unwrap(), b"1");
 }

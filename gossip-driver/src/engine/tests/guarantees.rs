@@ -93,7 +93,7 @@ fn encryption_keys_stay_out_of_logs_debug_output_and_files() {
         // This saves the files before a background write is due.
         run(&nodes, 2 * SECOND);
         nodes[1].1.guard.engine().save_snapshot();
-        nodes[1].1.guard.engine().save_keys();
+        nodes[1].1.guard.engine().save_last_keys();
         debug + &format!("{node:?}") + &node.read(|node| format!("{node:?}"))
     });
 

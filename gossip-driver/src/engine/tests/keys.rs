@@ -23,3 +23,34 @@ fn each_limit_is_logged_once_until_refusals_pause() {
         assert_eq!(lines_of(Scope::Own), lines);
     }
 }
+
+#[test]
+fn update_repeats_after_a_concurrent_write() {
+    let nodes = cluster(1, &Config::lan());
+    let keys = gossip(&nodes, 0).keys();
+    for scope in [Scope::Own, Scope::Shared] {
+        let mut seen = Vec::new();
+        let written = keys.update(scope, "a", |old| {
+            seen.push(old.map(<[u8]>::to_vec));
+            keys.set(scope, "a", "between").unwrap();
+            Some([old.unwrap_or_default(), b"!"].concat())
+        });
+        assert_eq!((written, seen), (Ok(true), vec![None, Some(b"between".into())]));
+        assert_eq!(keys.update(scope, "a", |_| None::<&str>), Ok(false));
+    }
+    assert!(keys.all().iter().map(|it| &it.value).eq([b"between!"; 2]));
+}
+
+#[test]
+fn frequent_updates_keep_the_expiry() {
+    let nodes = cluster(1, &Config::lan());
+    let node = gossip(&nodes, 0);
+    let expiry = || node.read(|node| node.keys().expires_at(None, b"a"));
+    node.keys().set_for(Scope::Shared, "a", "", Duration::from_secs(1)).unwrap();
+    let first = expiry();
+    for _ in 0..100 {
+        node.engine().clock().advance(Duration::from_micros(300));
+        assert_eq!(node.keys().update(Scope::Shared, "a", |_| Some("1")), Ok(true));
+        assert_eq!(expiry(), first);
+    }
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Config, Instant, Node};
 use gossip_driver::error::KeysFileError;
-use gossip_driver::files::{KeysFile, SavedKeys};
+use gossip_driver::files::{KeysFile, LogEnd, SavedKeys};
 
 use super::snapshot::{CHECKSUM, folder};
 use crate::choices::Choices;
@@ -36,9 +36,7 @@ pub fn keys_file(input: &[u8]) -> Outcome {
     if adds_checksum {
         bytes.extend(CHECKSUM.checksum(&[CLUSTER.as_bytes(), &bytes].concat()).to_le_bytes());
     }
-    let saved = load(&bytes, &low);
-    assert_eq!(saved, load(&bytes, &Config::lan()), "the limits decide whether a file is damaged");
-    let Some(saved) = saved else { return Outcome::Damaged };
+    let Some(saved) = load(&bytes) else { return Outcome::Damaged };
     let Some(unlimited) = restore(&saved, &Config::lan(), away) else { return Outcome::Malformed };
     let limited = restore(&saved, &low, away).expect("the limits do not make a file malformed");
     for node in [&unlimited, &limited] {
@@ -55,17 +53,18 @@ pub fn keys_file(input: &[u8]) -> Outcome {
     Outcome::Restored(limited.keys().records())
 }
 
-/// Reads a file with these bytes, and checks that it is saved unchanged. Returns `None` if it is damaged.
-fn load(bytes: &[u8], config: &Config) -> Option<SavedKeys> {
+/// Reads a file with these bytes, and checks that saving keeps its contents. Returns `None` if it is damaged.
+fn load(bytes: &[u8]) -> Option<SavedKeys> {
     let path = tempfile::NamedTempFile::new_in(folder()).unwrap().into_temp_path();
     fs::write(&path, bytes).unwrap();
-    let file = KeysFile::new(&*path, CLUSTER, config);
-    let saved = match file.load() {
-        Err(KeysFileError::Damaged(_)) => return None,
+    let file = KeysFile::new(&*path, CLUSTER);
+    let mut saved = match file.load() {
+        Err(KeysFileError::Damaged(_) | KeysFileError::OtherCluster { .. }) => return None,
         loaded => loaded.unwrap().expect("the file exists"),
     };
+    saved.end = LogEnd::Intact;
     file.save(&saved).unwrap();
-    assert_eq!(fs::read(&path).unwrap(), bytes);
+    assert_eq!(file.load().unwrap().as_ref(), Some(&saved));
     Some(saved)
 }
 

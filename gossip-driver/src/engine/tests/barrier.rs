@@ -1,0 +1,50 @@
+//! When `Keys::settled` needs a peer.
+
+use super::*;
+
+const LONG: Duration = Duration::from_secs(60);
+
+/// Writes a key, and returns whether the barrier passes while these nodes run.
+fn passes(nodes: &[(SocketAddr, Prepared)]) -> bool {
+    let keys = nodes[0].1.handle.keys();
+    keys.set(Scope::Shared, "order", "paid").unwrap();
+    let barrier = keys.settled();
+    run(nodes, LONG);
+    barrier.wait_timeout(Duration::ZERO).is_some()
+}
+
+#[test]
+fn survivor_waits_until_its_peers_are_forgotten_but_is_ready() {
+    for size in [2, 3] {
+        let nodes = cluster(size, &Config::lan());
+        run(&nodes[..2], LONG);
+        assert!(!passes(&nodes[..1]));
+        let survivor = &nodes[0].1.handle;
+        assert!(survivor.is_ready());
+        for (_, peer) in &nodes[1..] {
+            survivor.forget(peer.handle.id()).unwrap();
+        }
+        assert!(passes(&nodes[..1]), "{size} members");
+    }
+}
+
+#[test]
+fn waiting_barrier_passes_once_a_peer_has_the_write() {
+    let mut nodes = vec![start("127.0.0.2:1", |builder| builder.seeds([SEED]))];
+    assert!(!passes(&nodes), "the seed may be a cluster");
+    let barrier = nodes[0].1.handle.keys().settled();
+    nodes.push(start(SEED, |builder| builder));
+    run(&nodes, LONG);
+    assert_eq!(barrier.wait_timeout(Duration::ZERO), Some(true));
+    assert!(nodes[1].1.handle.keys().get_shared("order").is_some());
+}
+
+#[test]
+fn last_member_needs_a_peer_only_if_it_has_another_seed() {
+    for (last, leaver) in [(0, 1), (1, 0)] {
+        let nodes = cluster(2, &Config::lan());
+        drop(nodes[leaver].1.handle.leave());
+        run(&nodes, LONG);
+        assert_eq!(passes(&nodes[last..=last]), last == 0);
+    }
+}
