@@ -10,6 +10,9 @@ use rustix::fs::{Access, access};
 /// The name of the node's snapshot in the data directory.
 pub(super) const SNAPSHOT: &str = "snapshot";
 
+/// The name of its keys file.
+pub(super) const KEYS: &str = "keys";
+
 /// Locks the data directory until the returned files are closed.
 ///
 /// It locks both the file `lock`, which works on all file systems, and the directory itself, because a full disk may

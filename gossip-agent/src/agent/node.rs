@@ -9,7 +9,7 @@ use gossip_tokio::lease::LeaseError;
 use gossip_tokio::{Builder, Error, Gossip, KeyRing, Options, Starting, Tags, Tcp, UdpMode};
 use tokio::runtime::Handle;
 
-use super::data_dir::SNAPSHOT;
+use super::data_dir::{KEYS, SNAPSHOT};
 use super::error::AgentError;
 use super::tls::Certificates;
 use crate::settings::Settings;
@@ -40,7 +40,7 @@ pub(super) async fn start(
             };
         }
         if let Some(path) = &settings.data_dir {
-            builder = builder.snapshot(path.join(SNAPSHOT)).keys_file(path.join("keys"));
+            builder = builder.snapshot(path.join(SNAPSHOT)).keys_file(path.join(KEYS));
         }
         match runtime.spawn(builder.start()).await.map_err(io::Error::other)? {
             Err(Error::NoPort { name }) if remove_invalid_seed(&mut seeds, &name) => {}

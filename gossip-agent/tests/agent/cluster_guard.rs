@@ -149,8 +149,14 @@ fn encryption_is_turned_on_and_off_in_steps() {
 fn plaintext_needs_a_known_seed_or_none() {
     let home = Home::new();
     let path = run_once(&home, &[]);
+    assert_accepted(&home, &[&seed(1)]);
+    assert_eq!(home.start(&[]).request("PUT", "/v1/kv/a", "1").status, 204);
     assert_refused(&home, &path, &[&seed(1)], "other seeds");
     assert_accepted(&home, &["--join", &home.bind]);
+
+    fs::remove_dir_all(&path).unwrap();
+    run_once(&home, &[&seed(1), "--join", &home.bind]);
+    assert_refused(&home, &path, &[&seed(2), "--join", &home.bind], "other seeds");
 
     fs::remove_dir_all(&path).unwrap();
     run_once(&home, &[&seed(1)]);

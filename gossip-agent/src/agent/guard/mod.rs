@@ -10,13 +10,15 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use gossip_tokio::files::Snapshot;
+use gossip_core::{Config, Epoch, Instant, Local, NodeId};
+use gossip_tokio::files::{KeysFile, Snapshot};
 use gossip_tokio::seal::SealMode;
-use gossip_tokio::{KeyRing, SealKey};
+use gossip_tokio::{KeyRing, Node, SealKey};
 
 use self::record::Record;
-use super::data_dir::SNAPSHOT;
+use super::data_dir::{KEYS, SNAPSHOT};
 use super::tls::Certificates;
 use crate::settings::Settings;
 use crate::state::keyring::Keyring;
@@ -31,7 +33,7 @@ pub(crate) enum GuardError {
         "the default data directory {} may belong to another cluster: {reason}\n\n\
          For another cluster, choose another --cluster or --data-dir, delete that directory, or use --ephemeral to \
          keep nothing.\n\
-         Only if this is the same cluster, delete the file `{FILE}` in that directory.",
+         Only if this is the same cluster, delete the `{FILE}` file in that directory.",
         directory.display()
     )]
     Refused { directory: PathBuf, reason: String },
@@ -72,7 +74,9 @@ impl Guard {
         if let Some(old) = &saved {
             let is_encrypted = check_encryption(old, keyring, &new, ring)
                 .map_err(|reason| refusal(reason.into()))?;
-            if !is_encrypted && seeds::lead_elsewhere(old, &peers(directory), &new, settings).await
+            let has_keys = || has_keys(directory, &settings.cluster);
+            if !is_encrypted
+                && seeds::lead_elsewhere(old, &peers(directory), has_keys, &new, settings).await
             {
                 return Err(refusal("it was used with other seeds and peers".into()));
             }
@@ -174,4 +178,18 @@ fn ids(keys: &[SealKey]) -> BTreeSet<String> {
 fn peers(directory: &Path) -> Vec<SocketAddr> {
     let snapshot = Snapshot::load(&directory.join(SNAPSHOT)).ok().flatten();
     snapshot.map(|snapshot| snapshot.members).unwrap_or_default()
+}
+
+/// Returns whether the directory may have shared keys, or a history of them.
+fn has_keys(directory: &Path, cluster: &str) -> bool {
+    let Ok(saved) = KeysFile::new(directory.join(KEYS), cluster).load() else { return true };
+    let Some(saved) = saved else { return false };
+    let local =
+        Local::new(NodeId::from_u128(1), Epoch::default(), SocketAddr::from(([127, 0, 0, 1], 1)));
+    let mut node =
+        Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).expect("the preset is valid");
+    let restored = node.restore_shared_keys(Instant::ORIGIN, &saved.bytes, Duration::ZERO);
+    let mut export = Vec::new();
+    node.export_shared_keys(Instant::ORIGIN, &mut export);
+    restored.is_err() || !export.is_empty()
 }

@@ -1,4 +1,4 @@
-//! The file `cluster` in a default data directory.
+//! The `cluster` file in a default data directory.
 
 use std::collections::BTreeSet;
 use std::fs;

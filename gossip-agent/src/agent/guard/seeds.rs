@@ -1,6 +1,6 @@
 //! Whether the seeds of a plaintext agent lead to the cluster that its data directory knows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use futures_util::future::join_all;
@@ -10,25 +10,46 @@ use crate::settings::Settings;
 use crate::util::net::{NODE_PORT, resolve, with_node_port};
 
 /// Returns whether the new settings look for members, but only in places that the directory does not know.
+///
+/// Such settings are harmless if the directory has never looked for members, has met none, and has no keys.
 pub(super) async fn lead_elsewhere(
     old: &Record,
     peers: &[SocketAddr],
+    has_keys: impl FnOnce() -> bool,
     new: &Record,
     settings: &Settings,
 ) -> bool {
     // An ordinary restart needs no name server.
-    if !old.seeds.is_disjoint(&new.seeds) || (old.discover && new.discover) {
+    if (old.seeds == new.seeds && old.discover == new.discover) || (old.discover && new.discover) {
         return false;
     }
-    let seeds = resolve_each(&new.seeds).await;
-    let saved = resolve_each(&old.seeds).await.concat();
-    if seeds.iter().flatten().any(|seed| saved.contains(seed) || peers.contains(seed)) {
-        return false;
-    }
-    // A founder often gets the same `join` as the other members later, which names only itself.
     let own = own_addresses(settings).await;
-    let is_own = |seed: &Vec<_>| !seed.is_empty() && seed.iter().all(|it| own.contains(it));
-    new.discover || !seeds.iter().all(is_own)
+    let seeds = other_seeds(&new.seeds, &own).await;
+    let saved = other_seeds(&old.seeds, &own).await;
+    let is_known =
+        |address| peers.contains(address) || saved.values().any(|it| it.contains(address));
+    if seeds
+        .iter()
+        .any(|(name, addresses)| saved.contains_key(name) || addresses.iter().any(is_known))
+    {
+        return false;
+    }
+    let is_unused = saved.is_empty() && !old.discover && peers.is_empty() && !has_keys();
+    (new.discover || !seeds.is_empty()) && !is_unused
+}
+
+/// Resolves seeds, and omits this agent, which may be a seed of any cluster.
+async fn other_seeds<'a>(
+    names: &'a BTreeSet<String>,
+    own: &[SocketAddr],
+) -> BTreeMap<&'a String, Vec<SocketAddr>> {
+    let mut seeds = BTreeMap::from_iter(names.iter().zip(resolve_each(names).await));
+    seeds.retain(|_, addresses| {
+        let is_unresolved = addresses.is_empty();
+        addresses.retain(|address| !own.contains(address));
+        is_unresolved || !addresses.is_empty()
+    });
+    seeds
 }
 
 /// Returns the addresses of each name, and none for a name that does not resolve.
