@@ -3,6 +3,9 @@
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
+use gossip_tokio::error::KeysFileError;
+use gossip_tokio::files::KeysFile;
+
 use super::error::AgentError;
 use super::guard::Guard;
 use super::tls::Certificates;
@@ -28,6 +31,13 @@ pub(crate) async fn check(mut settings: Settings) -> Result<(), AgentError> {
         opened => opened?,
     };
     Guard::open(&settings, certificates.as_ref(), &keyring, &ring).await?;
+    // A start survives a damaged keys file, and other users than the agent's cannot read it.
+    if let Some(directory) = &settings.data_dir
+        && let Err(error @ KeysFileError::OtherCluster { .. }) =
+            KeysFile::new(directory.join(data_dir::KEYS), &settings.cluster).load()
+    {
+        return Err(AgentError::Node(error.into()));
+    }
     let changes = match settings.saved_tags() {
         Err(SettingsError::Unreadable { file, source }) if is_skipped(&file, &source) => {
             TagChanges::default()

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use gossip_tokio::error::{Insecure, PlaintextCause};
+use gossip_tokio::error::{Insecure, KeysFileError, PlaintextCause};
 
 use super::guard::GuardError;
 use super::tls::TlsError;
@@ -66,7 +66,10 @@ impl AgentError {
             | Self::Refused { .. }
             | Self::Keyring(_)
             | Self::Guard(GuardError::Refused { .. })
+            | Self::Node(gossip_tokio::Error::KeysFile(KeysFileError::OtherCluster { .. }))
             | Self::Insecure(_) => ExitCode::from(2),
+            // A service manager must not restart a clone, which would disturb the original each time.
+            Self::IdConflict(_) => ExitCode::from(4),
             _ => ExitCode::FAILURE,
         }
     }

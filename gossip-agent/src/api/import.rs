@@ -7,20 +7,28 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::State;
 use axum::response::Response;
 use gossip_core::RefusedWrite;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
 
+use super::durability::{self, until_safe};
 use super::error::{ApiError, ApiResult};
 use super::input::AgentState;
 use super::streams::{permit, serve};
 use crate::api_types::{ImportProgress, SharedKey, max_import_len};
 use crate::state::Agent;
 
+/// How long the response waits for the outcome of an import, so that its status can report it.
+const STATUS_DELAY: Duration = durability::TIMEOUT.saturating_add(Duration::from_secs(10));
+
 /// Import shared keys
 ///
 /// Writes nothing unless all keys are valid and fit within this agent's limits. Wait until the agent is ready, because
 /// keys that it has yet to receive are not counted. The body can be up to 2 GiB, or more if the limits are raised.
 ///
-/// Streams the progress, and ends with the number of all keys or with an error, even for invalid JSON. The import
-/// continues if the client disconnects.
+/// Streams the progress, and ends with the number of all keys once they are safe, as for a single write. Otherwise it
+/// ends with an error, even for invalid JSON. The import continues if the client disconnects.
+///
+/// Returns 507 if the keys were written but are not safe, unless that takes more than 40 s and the stream has begun.
 #[utoipa::path(
     post,
     path = "/v1/kv-import",
@@ -36,19 +44,33 @@ pub(super) async fn import(State(agent): AgentState, body: Body) -> ApiResult<Re
     let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
     let report = move |progress| _ = sender.send(progress);
     // The API has only one thread, which must keep renewing leases.
-    tokio::task::spawn_blocking(move || {
-        if let Err(error) = check_and_write(&agent, json, &report) {
-            report(ImportProgress::Error(error));
-        }
+    let job = tokio::task::spawn_blocking(move || {
+        let total = match check_and_write(&agent, json, &report) {
+            Ok(total) => total,
+            Err(error) => {
+                report(ImportProgress::Error(error));
+                return Ok(());
+            }
+        };
+        let safety = Handle::current().block_on(until_safe(&agent));
+        report(match &safety {
+            Ok(()) => ImportProgress::Imported(total),
+            Err(error) => ImportProgress::Error(error.error.clone()),
+        });
+        safety
     });
+    if let Ok(Ok(safety)) = timeout(STATUS_DELAY, job).await {
+        safety?;
+    }
     Ok(serve(permit, futures_util::stream::poll_fn(move |context| receiver.poll_recv(context))))
 }
 
+/// Returns the number of keys.
 fn check_and_write(
     agent: &Agent,
     json: Bytes,
     report: impl Fn(ImportProgress),
-) -> Result<(), String> {
+) -> Result<usize, String> {
     let keys: Vec<_> = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
     // The body can be as large as the store.
     drop(json);
@@ -92,8 +114,7 @@ fn check_and_write(
         let written = store.import(key, value, ttl_ms.map(Duration::from_millis));
         written.map_err(|error| format!("the import stopped after {done} keys: {error}"))?;
     }
-    report(ImportProgress::Imported(total));
-    Ok(())
+    Ok(total)
 }
 
 #[cfg(test)]
@@ -170,7 +191,7 @@ mod tests {
         let mut actual = contents(&agent);
         if result.is_ok() {
             let keys: Vec<SharedKey> = serde_json::from_slice(&json).unwrap();
-            assert_eq!(reported.get(), Some(keys.len()));
+            assert_eq!(result, Ok(keys.len()));
             for SharedKey { key, value, ttl_ms } in keys {
                 let key = key.decode().unwrap();
                 let value = value.decode().unwrap();

@@ -15,6 +15,7 @@ use gossip_tokio::{Node, NodeId, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
+use super::durability::until_safe;
 use super::error::{ApiError, ApiResult};
 use super::input::{AgentState, Name, Options, Payload};
 use super::members::find_live;
@@ -123,11 +124,12 @@ pub(super) async fn get(
 
 /// Set a key
 ///
-/// The request body is the raw value. The response is sent once this agent has stored the key, and replication
-/// continues in the background. The last write wins. There is no check-and-set, so a request with `If-Match`,
-/// `If-None-Match` or `If-Unmodified-Since` fails with 400.
+/// The request body is the raw value. A shared key is safe once this succeeds: the agent has synced it to disk or, if it
+/// is ephemeral, a peer has it. Replication continues in the background. The last write wins. There is no
+/// check-and-set, so a request with `If-Match`, `If-None-Match` or `If-Unmodified-Since` fails with 400.
 ///
-/// Returns 413 if the value is too large, and 507 if a limit of the store is reached.
+/// Returns 413 if the value is too large, and 507 if a limit of the store is reached. It also returns 507 if the write
+/// is not safe within 30 s, although it may still take effect.
 #[utoipa::path(
     put,
     path = "/v1/kv/{*key}",
@@ -152,13 +154,16 @@ pub(super) async fn set(
     written.map_err(|error| {
         ApiError::from_write_error(&agent, error, keys.exceeded_limit(write.scope(), &key, &value))
     })?;
+    if !write.own {
+        until_safe(&agent).await?;
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Remove a key
 ///
-/// Returns 404 if the key does not exist. A request with `If-Match`, `If-None-Match` or `If-Unmodified-Since` fails
-/// with 400.
+/// Returns 404 if the key does not exist, and 507 if the removal of a shared key is not safe, as for a write. A request
+/// with `If-Match`, `If-None-Match` or `If-Unmodified-Since` fails with 400.
 #[utoipa::path(delete, path = "/v1/kv/{*key}", params(Key, Write), responses((status = 204)))]
 pub(super) async fn remove(
     State(agent): AgentState,
@@ -168,6 +173,10 @@ pub(super) async fn remove(
 ) -> ApiResult<StatusCode> {
     refuse_conditions(&headers)?;
     let removed = agent.gossip.keys().remove(write.scope(), &key)?;
+    // A missing key waits too, because a retried removal must not report it as gone before that is safe.
+    if !write.own {
+        until_safe(&agent).await?;
+    }
     if removed { Ok(StatusCode::NO_CONTENT) } else { Err(unknown(&key, write.own)) }
 }
 

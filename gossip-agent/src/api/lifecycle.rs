@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use gossip_tokio::{Node, Report};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -54,9 +55,27 @@ pub(super) async fn reload(State(agent): AgentState) -> ApiResult<Json<Reloaded>
 
 /// Leave the cluster and stop the agent
 ///
-/// Responds once the graceful leave has finished.
+/// Responds once the graceful leave has finished. The agent stops in any case, but the status is 507 if it had shared
+/// keys that neither its data directory nor a peer has received.
 #[utoipa::path(post, path = "/v1/leave", responses((status = 204)))]
-pub(super) async fn leave(State(agent): AgentState) -> StatusCode {
+pub(super) async fn leave(State(agent): AgentState) -> ApiResult<StatusCode> {
     agent.leave().await;
-    StatusCode::NO_CONTENT
+    let keys = agent.gossip.keys();
+    if agent.gossip.read(|node| node.keys().is_handed_over() || !has_shared_records(node)) {
+        return Ok(StatusCode::NO_CONTENT);
+    }
+    let reason = match keys.flush().await {
+        Ok(()) if keys.has_file() => return Ok(StatusCode::NO_CONTENT),
+        Ok(()) => "it is ephemeral".to_owned(),
+        Err(error) => Report(&*error).to_string(),
+    };
+    let text = format!(
+        "the agent has stopped, but shared keys may be lost: no peer has taken them over, and {reason}"
+    );
+    Err(ApiError::new(StatusCode::INSUFFICIENT_STORAGE, text))
+}
+
+/// Returns whether a node has shared keys, or removals of them.
+fn has_shared_records(node: &Node) -> bool {
+    node.keys().shared_fingerprint() != 0
 }

@@ -3,6 +3,7 @@
 mod access;
 mod collector;
 mod drain;
+mod durability;
 mod error;
 mod import;
 mod input;

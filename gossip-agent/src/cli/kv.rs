@@ -18,12 +18,13 @@ pub(crate) enum Kv {
     Get(KeyName),
     /// Set a key
     ///
-    /// The command returns once the local agent has stored the key, and replication continues in the background. A key
-    /// can be up to 255 bytes, and a value slightly less than 1 MiB.
+    /// For a shared key, the command succeeds once the agent has synced it to disk or, if the agent is ephemeral, once
+    /// a peer has it. A write that fails may still take effect. Replication continues in the background. A key can be
+    /// up to 255 bytes, and a value slightly less than 1 MiB.
     Set(SetKey),
     /// Remove a key
     ///
-    /// The exit status is 1 if the key does not exist.
+    /// Like `set`, the command waits until the change is safe. The exit status is 1 if the key does not exist.
     Rm(RemoveKey),
     /// List keys and their values
     ///

@@ -45,7 +45,7 @@ pub(crate) enum Command {
     ///
     /// SIGTERM or SIGINT starts a graceful leave, and a second signal stops the agent immediately. SIGHUP reloads the
     /// configuration, like `gossip reload`. The agent logs to standard error. It exits with status 2 if the
-    /// configuration is invalid, and with 1 on any other error.
+    /// configuration is invalid, with 4 if it has a seat and another agent has its id, and with 1 on any other error.
     #[command(after_long_help = after_help::AGENT)]
     Agent(Box<AgentOptions>),
     /// Run a local demo cluster with a web UI
@@ -132,6 +132,9 @@ pub(crate) enum Command {
     /// Other members mark the agent as left rather than dead. Before it leaves, the agent waits for its clients to
     /// release their leases. It waits briefly for members to receive its published messages, and for a peer to confirm
     /// that it has the shared keys.
+    ///
+    /// The agent stops in any case, but the exit status is 1 if it had shared keys that neither a peer nor its data
+    /// directory has received.
     Leave(ClientOptions),
     /// Remove a dead or left member from every member list
     ///

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::UNIX_EPOCH;
 
+use gossip_tokio::NodeId;
 use gossip_tokio::files::{KeysFile, Snapshot};
 use gossip_tokio::members::Epoch;
-use gossip_tokio::{Config, NodeId};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -99,7 +99,10 @@ fn running_agent_reports_full_disk_until_there_is_room() {
     let agent = disk.start_agent();
     assert_eq!(unwritten_files(&agent), 0);
     disk.fill();
-    agent.request("PUT", "/v1/kv/a", "1");
+    // A small write would fit into the last page of the file.
+    let refused = agent.request("PUT", "/v1/kv/large", &"x".repeat(20_000));
+    assert!(refused.status == 507 && refused.body.contains(FULL), "{refused:?}");
+    assert_eq!(agent.request("PUT", "/v1/kv/a", "1").status, 507);
     until_warned(&agent, 1);
     assert_eq!(unwritten_files(&agent), 1);
     agent.until_problem("file-unwritable", FULL);
@@ -110,6 +113,45 @@ fn running_agent_reports_full_disk_until_there_is_room() {
     agent.until_logged("the file is writable again");
     drop(agent);
     assert_eq!(disk.start_agent().get("/v1/kv/a")["value"]["text"], "1");
+}
+
+#[test]
+fn removal_import_and_leave_fail_on_a_full_disk() {
+    let Some(disk) = Disk::mount() else { return };
+    let agent = disk.start_agent();
+    assert_eq!(agent.run(&["kv", "set", "a", "1"]).0, 0);
+    let backups = tempfile::tempdir().unwrap();
+    let export = backups.path().join("export");
+    let export = export.to_str().unwrap();
+    assert_eq!(agent.run(&["kv", "export", export]).0, 0);
+    stop(agent);
+    disk.fill();
+    let mut agent = disk.start_agent();
+    let import = r#"[{"key":{"text":"b"},"value":{"text":"1"}}]"#;
+    assert_eq!(agent.request("POST", "/v1/kv-import", import).status, 507);
+    for command in
+        [&["kv", "rm", "a"][..], &["kv", "rm", "a"], &["kv", "import", export], &["leave"]]
+    {
+        let (code, text) = agent.run(command);
+        assert!(code == 1 && text.contains(FULL), "{command:?}: {text}");
+    }
+    agent.wait();
+}
+
+#[test]
+fn export_to_a_full_disk_keeps_the_previous_one() {
+    let Some(disk) = Disk::mount() else { return };
+    let agent = Agent::start("first", &[]);
+    assert_eq!(agent.request("PUT", "/v1/kv/large", &"x".repeat(20_000)).status, 204);
+    // The longest name leaves no room for a suffix, so that file is written in place.
+    let exports = ["replaced".into(), "x".repeat(255)].map(|name| disk.path.join(name));
+    exports.iter().for_each(|path| fs::write(path, "previous").unwrap());
+    disk.fill();
+    for path in exports {
+        let (code, text) = agent.run(&["kv", "export", path.to_str().unwrap()]);
+        assert!(code == 1 && text.contains(FULL), "{text}");
+        assert_eq!(fs::read_to_string(path).unwrap(), "previous");
+    }
 }
 
 #[test]
@@ -153,8 +195,8 @@ fn new_agent_starts_on_full_disk_and_saves_once_there_is_room() {
 fn old_keys_file_is_copied_before_it_is_replaced() {
     let Some(disk) = Disk::mount() else { return };
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gossip-driver/tests/stored/keys");
-    let old = KeysFile::new(stored, "shop", &Config::lan()).load().unwrap().unwrap();
-    KeysFile::new(disk.path.join("keys"), cluster(), &Config::lan()).save(&old).unwrap();
+    let old = KeysFile::new(stored, "shop").load().unwrap().unwrap();
+    KeysFile::new(disk.path.join("keys"), cluster()).save(&old).unwrap();
     let files = disk.files();
     disk.fill();
     stop(disk.start_agent());

@@ -311,7 +311,7 @@ fn handler_is_warned_of_a_keys_file_that_cannot_be_written() {
         Agent::start("first", &["--data-dir", "data", "--handler", "warning=cat >> warnings"]);
     let data = agent.socket().with_file_name("data");
     std::fs::rename(&data, data.with_file_name("moved")).unwrap();
-    assert_eq!(agent.request("PUT", "/v1/kv/a", "1").status, 204);
+    assert_eq!(agent.request("PUT", "/v1/kv/a", "1").status, 507);
     let text = "cannot write the keys file";
     wait_for("the handler", || agent.file("warnings").contains(text).then_some(()));
     assert_eq!(agent.log().matches(text).count(), 1, "{}", agent.log());

@@ -129,7 +129,7 @@ fn copy_of_a_data_directory_draws_a_new_id_unless_it_has_a_seat() {
     };
 
     let mut voter = start_copy("voter", &["--seat", "0/1"]);
-    assert_eq!(voter.wait().code(), Some(1));
+    assert_eq!(voter.wait().code(), Some(4));
     let cause = format!("error: id conflict: the agent at {} has", original.address());
     assert!(voter.log().contains(&cause), "{}", voter.log());
 

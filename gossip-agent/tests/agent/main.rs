@@ -11,6 +11,7 @@ mod discovery;
 #[cfg(target_os = "linux")]
 mod disk;
 mod dns;
+mod durability;
 mod handlers;
 mod health;
 mod isolation;

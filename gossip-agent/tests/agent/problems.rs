@@ -30,7 +30,7 @@ fn rejoin(agent: &Agent, seed: &Agent) {
 fn failed_seed_is_named_by_every_command() {
     let silent = UdpSocket::bind((host(), 0)).unwrap();
     let seed = silent.local_addr().unwrap().to_string();
-    let agent = joiner(&seed, &[]);
+    let agent = joiner(&seed, &["--data-dir=data"]);
     agent.until_problem("seed-failed", &format!("{seed} (no answer in time)"));
     agent.until_problem("not-ready", "no other member is live");
     let (status, text) = agent.run(&["wait", "--timeout", "0"]);
@@ -122,7 +122,8 @@ fn unreachable_address_is_a_problem_until_its_port_is_forwarded() {
 
 #[test]
 fn refused_keys_are_a_problem_until_they_fit() {
-    let writer = Agent::start("writer", &[]);
+    // Without a data directory, the writer would wait for its only peer, which refuses the keys.
+    let writer = Agent::start("writer", &["--data-dir=data"]);
     let small = joiner(&writer.address(), &["--keys-max-bytes=50000", "--keys-max-value=30000"]);
     small.until_healthy();
     for key in 0..4 {

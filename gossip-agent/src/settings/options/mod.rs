@@ -271,7 +271,7 @@ pub(crate) struct AgentOptions {
     /// ~/.local/state/gossip. The agent does not start if that directory is not writable, or if it was used with
     /// wholly other encryption keys or CAs, or in plaintext with wholly other seeds and peers.
     ///
-    /// Shared keys are saved every five seconds. Never copy the directory to a second running agent.
+    /// An agent that starts from a copy draws a new id once it meets the original, or stops if it has a seat.
     #[arg(long, env = "GOSSIP_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Run without the default data directory, and join as a new member on every start

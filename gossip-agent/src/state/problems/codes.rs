@@ -29,7 +29,7 @@ pub(super) const CODES: [(&str, &str); 21] = [
     ),
     (
         "file-unwritable",
-        "free some space or correct the path and permissions; until then, recent changes exist only in memory",
+        "free some space or correct the path and permissions; until then, writes of shared keys can fail",
     ),
     ("keys-refused", "raise the key limits and restart the agent, or remove keys"),
     ("seat-conflict", "give each voter a unique `seat`, with the same count"),
