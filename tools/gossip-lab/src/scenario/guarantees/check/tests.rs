@@ -138,7 +138,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
             reads(it).insert(1, Read { value: None, ..first });
         }),
         "keys/owner" => (&KEYS, ignore_removals),
-        "keys/restore" => (&KEYS, |it| it.processes[4].seen.reads.clear()),
+        "keys/restore" | "keys/barrier-durable" => (&KEYS, |it| it.processes[4].seen.reads.clear()),
         "keys/latency-recovers" => (&FAULTY, |it| {
             let reads = it.processes.iter_mut().flat_map(|it| &mut it.seen.reads);
             for read in reads.filter(|it| it.at >= RECOVERED) {

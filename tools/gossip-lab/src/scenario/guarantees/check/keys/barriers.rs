@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::model::{Model, Times};
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
-use crate::scenario::guarantees::history::Write;
+use crate::scenario::guarantees::history::{History, Write};
 
 const QUORUM: usize = 3;
 
@@ -68,6 +68,34 @@ pub(super) fn barrier_has_its_peers(run: &Run<'_>) -> Verdict {
             };
             format!("at {passed:?}, {barrier} passed with {result}")
         }));
+    }
+    cases.verdict()
+}
+
+/// A process that starts from its files must at once have the shared keys that its predecessor wrote before a barrier
+/// that passed. It then needs no peer for them, so they survive a crash of all members.
+pub(super) fn barrier_survives_a_crash(run: &Run<'_>) -> Verdict {
+    let History { writes, barriers, .. } = run.history;
+    let arrivals = Model::new(run).arrivals().earliest;
+    let mut cases = Cases::default();
+    for process in run.processes() {
+        let started = run.process(process).started;
+        let Some(previous) = run.restored_from(process) else { continue };
+        let is_own = |write: usize| writes[write].process == previous;
+        let last = barriers.iter().rfind(|it| it.passed.is_some() && is_own(it.write));
+        // A paused application reads nothing.
+        let Some(last) = last.filter(|_| !run.is_paused_during(process, started, started)) else {
+            continue;
+        };
+        for write in (0..=last.write).filter(|&it| is_own(it) && writes[it].key.owner.is_none()) {
+            cases.add((arrivals[process][write] > started).then(|| {
+                let at = writes[write].at;
+                format!(
+                    "{} lacks a write of {at:?}, although a barrier had passed",
+                    run.name(process)
+                )
+            }));
+        }
     }
     cases.verdict()
 }

@@ -5,7 +5,7 @@ mod model;
 mod readiness;
 mod values;
 
-use self::barriers::{barrier_completes, barrier_has_its_peers};
+use self::barriers::{barrier_completes, barrier_has_its_peers, barrier_survives_a_crash};
 use self::model::{Model, NEVER};
 use self::readiness::{Start, ready_completes, ready_has_the_keys, ready_is_prompt};
 use self::values::Successor;
@@ -46,6 +46,13 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check { name: "keys/barrier-never", sentence: Guarantee(BARRIER), evaluate: barrier_completes },
     Check {
+        name: "keys/barrier-durable",
+        sentence: Guarantee(
+            "Once it returns true, the keys file, if any, and a peer have the node's earlier writes.",
+        ),
+        evaluate: barrier_survives_a_crash,
+    },
+    Check {
         name: "keys/monotonic",
         sentence: Guarantee("Reads are monotonic per key until it is removed or expires"),
         evaluate: |run| values::reads_never_go_back(run, Successor::Value),
@@ -64,7 +71,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "keys/expiry-uncovers",
-        sentence: Goal("A write that has expired never uncovers an older value."),
+        sentence: Guarantee("A write that has expired never uncovers an older value."),
         evaluate: values::expiry_uncovers_nothing,
     },
     Check {
@@ -92,7 +99,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "keys/restore",
         sentence: Guarantee(
-            "Any change to a shared key rewrites the whole keys file, at most every five seconds.",
+            "appends each change of a shared key to its keys file within about 20 ms",
         ),
         evaluate: values::saved_keys_survive,
     },

@@ -14,8 +14,8 @@ const TRANSIT: Duration = Duration::from_secs(1);
 /// The time from which the transfer of a value counts as slow.
 const SLOW: Duration = Duration::from_millis(250);
 
-/// The time between two saves of the keys file.
-const SAVE_INTERVAL: Duration = Duration::from_secs(5);
+/// The longest time from a change until the keys file has it, with the resolution of the runtime's timer.
+const SAVE_INTERVAL: Duration = Duration::from_millis(22);
 
 /// What keeps a process from going back to an older value. Each has its own check, so that one fault hides no other.
 #[derive(Clone, Copy, PartialEq, Eq)]
