@@ -6,9 +6,13 @@ use crate::keys::message::HistoryPage;
 use crate::wire::keys::Sequence;
 use crate::wire::kind::HISTORY;
 
-/// Requests the history of a node whose only key has expired. Returns whether the response has that expiry.
-fn sends_expiry(expiry_digest: impl FnOnce(&Store) -> Option<u64>) -> bool {
+/// Requests the history of a node whose only key has expired, as a peer of this minor version. Returns whether the
+/// response has that expiry.
+fn sends_expiry(version: u8, expiry_digest: impl FnOnce(&Store) -> Option<u64>) -> bool {
     let mut node = taught(1, Config::lan());
+    let table = &mut node.membership.state.table;
+    let peer = table.find(&id(1)).unwrap();
+    table.records.slot_mut(peer).member.claim.versions[1] = version;
     node.membership.state.table.verify(at(1), &id(1), &1);
     node.set_wall_clock(at(1), 1_000_000);
     node.set_key(at(1), Scope::Shared, b"a", b"", Some(Duration::from_millis(1))).unwrap();
@@ -35,7 +39,8 @@ fn sends_expiry(expiry_digest: impl FnOnce(&Store) -> Option<u64>) -> bool {
 
 #[test]
 fn expiries_go_only_to_a_peer_that_keeps_other_ones() {
-    assert!(sends_expiry(|_| Some(0)));
-    assert!(!sends_expiry(|store| Some(store.history.expiry_digest())));
-    assert!(!sends_expiry(|_| None), "0.1.4 would evict removals for them");
+    assert!(sends_expiry(5, |_| None));
+    assert!(sends_expiry(5, |_| Some(1)));
+    assert!(!sends_expiry(5, |store| Some(store.history.expiry_digest())));
+    assert!(!sends_expiry(4, |_| None), "0.1.4 would evict removals for them");
 }
