@@ -21,11 +21,11 @@ pub(super) async fn until_safe(agent: &Agent) -> ApiResult<()> {
             Err(_) => Err(unsafe_change(&format!("the disk has not responded within {TIMEOUT:?}"))),
         };
     }
-    let reason = match timeout(TIMEOUT, keys.settled()).await {
+    let reason = match timeout(TIMEOUT, keys.replicated()).await {
         Ok(true) => return Ok(()),
         Ok(false) => "the agent has stopped".into(),
         Err(_) if agent.gossip.read(|node| node.keys().is_refusing()) => {
-            "this agent is ephemeral, and cannot sync with a peer while the cluster's keys exceed its limits".into()
+            "this agent is ephemeral, and cannot finish its join while the cluster's keys exceed its limits".into()
         }
         Err(_) => format!(
             "this agent is ephemeral, and no peer has confirmed the change within {TIMEOUT:?} (it needs one while \

@@ -124,8 +124,8 @@ pub(super) async fn get(
 
 /// Set a key
 ///
-/// The request body is the raw value. A shared key is safe once this succeeds: the agent has synced it to disk or, if it
-/// is ephemeral, a peer has it. Replication continues in the background. The last write wins. There is no
+/// The request body is the raw value. A shared key is safe once this succeeds: the agent has synced it to disk or, if
+/// it is ephemeral, a peer has it. Replication continues in the background. The last write wins. There is no
 /// check-and-set, so a request with `If-Match`, `If-None-Match` or `If-Unmodified-Since` fails with 400.
 ///
 /// Returns 413 if the value is too large, and 507 if a limit of the store is reached. It also returns 507 if the write

@@ -230,7 +230,7 @@ impl<'a, A: Address> Keys<'a, A> {
         Some(self.0.membership.state.table.by_short(short)?.member.id)
     }
 
-    /// Returns whether a barrier from [`Node::keys_barrier`] has completed.
+    /// Returns whether a barrier from [`Node::keys_barrier`] or [`Node::push_barrier`] has completed.
     ///
     /// It needs no peer if every other member with a key-value store has left or been forgotten. A dead member may be
     /// alive behind a partition, so the barrier then waits until a peer responds.
@@ -239,14 +239,14 @@ impl<'a, A: Address> Keys<'a, A> {
         let own = self.0.local().id();
         let mut peers = self.0.members().filter(|member| member.id() != own && member.has_keys());
         let is_last = peers.all(|member| member.status() == Status::Left);
-        self.is_complete_and(|keys| keys.has_passed(barrier, is_last))
+        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(barrier, is_last))
     }
 
     /// Like [`has_passed`](Self::has_passed), but always needs a peer. Use it if the node has seeds that it has yet to
     /// reach.
     #[must_use]
     pub fn is_confirmed(self, barrier: Barrier) -> bool {
-        self.is_complete_and(|keys| keys.has_passed(barrier, false))
+        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(barrier, false))
     }
 
     /// Returns whether this node is leaving or has left, and a peer that stays has confirmed its shared keys.
@@ -419,6 +419,15 @@ impl<A: Address> Node<A> {
     /// peer's keys because its own store is full or its limits are lower.
     pub fn keys_barrier(&mut self, now: Instant) -> Barrier {
         self.command_keys(now, |keys, base| keys.keys_barrier(base)).unwrap_or_default()
+    }
+
+    /// Starts to push the shared keys to the first peer that responds and is not leaving.
+    ///
+    /// Once [`Keys::has_passed`] returns `true` for the barrier, that peer has the shared keys that this node wrote
+    /// before the call, or newer values. Unlike [`keys_barrier`](Self::keys_barrier), this fetches nothing, so neither
+    /// an unreachable peer nor this node's limits delay it.
+    pub fn push_barrier(&mut self, now: Instant) -> Barrier {
+        self.command_keys(now, |keys, base| keys.push_barrier(base)).unwrap_or_default()
     }
 
     /// Appends the shared keys to `bytes`, so that [`restore_shared_keys`](Self::restore_shared_keys) can load them

@@ -21,8 +21,8 @@ pub use crate::queues::keys::{KeyChange, KeyValue};
 /// An eventually consistent key-value store, returned by [`Gossip::keys`](crate::Gossip::keys).
 ///
 /// Every member holds a full copy, so reads are local. A write takes effect on this node immediately and replicates in
-/// the background. A crash can lose it until it has reached a peer or the keys file, so await [`settled`](Self::settled)
-/// after an important write. Keys and values are bytes.
+/// the background. A crash can lose it until it has reached a peer or the keys file, so await
+/// [`settled`](Self::settled) after an important write. Keys and values are bytes.
 ///
 /// # Scopes
 ///
@@ -216,10 +216,11 @@ impl Keys<'_> {
         self.0.command_node(|node, now| node.import_key(now, key.as_ref(), value.as_ref(), ttl))
     }
 
-    /// Changes a key atomically on this node: no other write, local or replicated, comes between the read and the write.
+    /// Changes a key atomically on this node: no local or replicated write comes between the read and the write.
     ///
-    /// `f` gets the current value, if any, and returns the new one, or `None` to leave the key as it is. It runs without
-    /// a lock, and again if the key has changed meanwhile. The key keeps its expiry. Returns `true` if it was written.
+    /// `f` gets the current value, if any, and returns the new one, or `None` to leave the key as it is. It runs
+    /// without a lock, and again if the key has changed meanwhile. The key keeps its expiry. Returns `true` if it was
+    /// written.
     ///
     /// This is not a cluster-wide check-and-set. If two members update a shared key concurrently, the last write wins.
     ///
@@ -367,9 +368,8 @@ impl Keys<'_> {
     /// skipped after a few seconds. It resolves to `false` if the node stops first.
     ///
     /// It needs no peer if every other member has left or been forgotten (by [`forget`](crate::Gossip::forget), or
-    /// after `members.retention`), and no other seed is configured.
-    /// Otherwise it waits for one. It also waits while the disk is full, and while this node has to reject
-    /// a peer's key because of its own limits. So use a timeout.
+    /// after `members.retention`), and no other seed is configured. Otherwise it waits for one. It also waits while the
+    /// disk is full, and while this node has to reject a peer's key because of its own limits. So use a timeout.
     #[doc(alias = "converged")]
     pub fn settled(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.keys_barrier(now));
@@ -380,6 +380,17 @@ impl Keys<'_> {
                 && state.has_passed(barrier)
                 && !state.is_joining_or_stopped()
         })
+    }
+
+    /// Waits until one peer has all changes of shared keys so far, or until the node stops, which gives `false`.
+    ///
+    /// Unlike [`settled`](Self::settled), this waits for no further peer, no peer's keys and no disk. It needs no peer
+    /// in the same cases. Otherwise it waits for one, so use a timeout.
+    pub fn replicated(self) -> Pending<bool> {
+        let barrier = self.0.shared.command(|state, now| state.node.push_barrier(now));
+        self.0
+            .shared
+            .until(move |state| state.has_passed(barrier) && !state.is_joining_or_stopped())
     }
 
     /// Waits until the [keys file](crate::Builder::keys_file) has all changes of shared keys so far, and is synced.

@@ -2,7 +2,7 @@
 
 use super::round::{Round, RoundEvent};
 use super::sweep::{Progress, StallCause};
-use super::{Barrier, Handover, trust_deadline};
+use super::{Barrier, Direction, trust_deadline};
 use crate::keys::ReplicatedKeys;
 use crate::keys::message::{HistoryPage, KeyRecord};
 use crate::keys::store::WriterId;
@@ -11,7 +11,7 @@ use crate::membership::Membership;
 use crate::membership::repair::message::RepairMessage;
 use crate::replica::Set;
 use crate::transport::source::{Source, Via};
-use crate::{Address, Event, KeyEvent, NodeId, Status};
+use crate::{Address, Event, KeyEvent, Member, NodeId, Status};
 
 impl ReplicatedKeys {
     /// Sets a barrier and starts its round. If an earlier barrier's round is running, the new round follows it, so that
@@ -19,17 +19,33 @@ impl ReplicatedKeys {
     pub(crate) fn keys_barrier<A: Address>(&mut self, base: &mut Membership<A>) -> Barrier {
         let sync = &mut *self.sync;
         let is_queued = sync.round.is_some() && sync.covered_barrier > sync.passed_barrier;
-        sync.last_barrier.0 += 1;
-        if !base.state.is_stopped && !is_queued && sync.handover.is_none() {
+        sync.last_barrier += 1;
+        if !base.state.is_stopped && !is_queued {
             sync.begin_round(base.state.now);
             self.advance_round(base);
         }
-        self.sync.last_barrier
+        Barrier { direction: Direction::TwoWay, number: self.sync.last_barrier }
+    }
+
+    /// Sets a one-way barrier. Its push starts at once, or after the one that is running.
+    pub(crate) fn push_barrier<A: Address>(&mut self, base: &mut Membership<A>) -> Barrier {
+        let number = self.sync.pusher.request();
+        // Advancing a running push would restart its timeout.
+        if !base.state.is_stopped && self.sync.pusher.awaits_peer() {
+            self.advance_push(base);
+        }
+        Barrier { direction: Direction::OneWay, number }
     }
 
     /// Returns whether peers have confirmed a barrier, or none needs to because this node `is_last`.
     pub(crate) fn has_passed(&self, barrier: Barrier, is_last: bool) -> bool {
-        (is_last || barrier <= self.sync.passed_barrier) && !self.sync.state.is_joining()
+        let has_passed = match barrier.direction {
+            Direction::TwoWay => {
+                (is_last || barrier.number <= self.sync.passed_barrier) && !self.is_refusing()
+            }
+            Direction::OneWay => is_last || self.sync.pusher.is_confirmed(barrier.number),
+        };
+        has_passed && !self.sync.state.is_joining()
     }
 
     /// Returns whether the keys have converged: this node recently had its peers' keys, and they have its writes.
@@ -71,28 +87,26 @@ impl ReplicatedKeys {
     /// Begins to hand the shared keys over to a peer that stays.
     pub(crate) fn hand_over<A: Address>(&mut self, base: &mut Membership<A>) {
         if self.store.shared_fingerprint != 0 {
-            self.sync.handover = Some(Handover::Running);
-            self.sync.begin_round(base.state.now);
-            self.advance_round(base);
+            self.sync.handover = Some(self.sync.pusher.request());
+            // A leave has no time to wait for an earlier push.
+            self.sync.pusher.round = None;
+            self.advance_push(base);
         }
     }
 
     pub(crate) fn is_handed_over(&self) -> bool {
-        self.sync.handover == Some(Handover::Confirmed)
+        self.sync.handover.is_some_and(|request| self.sync.pusher.is_confirmed(request))
     }
 
     /// Reports a leave whose hand-over was not confirmed. The last member of a cluster reports nothing, unless a dead
     /// member may still return.
     pub(crate) fn report_handover<A: Address>(&mut self, base: &mut Membership<A>) {
-        let is_missed = match self.sync.handover {
-            Some(Handover::Running) => true,
-            Some(Handover::Impossible) => {
-                let mut members = base.state.table.members();
-                members.any(|member| member.record_status() == Status::Dead && member.has_keys())
-            }
-            Some(Handover::Confirmed) | None => false,
-        };
-        if is_missed {
+        if self.sync.handover.is_none() || self.is_handed_over() {
+            return;
+        }
+        let is_dead =
+            |member: &Member<A>| member.record_status() == Status::Dead && member.has_keys();
+        if self.sync.is_handing_over() || base.state.table.members().any(is_dead) {
             base.emit(Event::Key(KeyEvent::NotHandedOver));
         }
     }
@@ -104,6 +118,9 @@ impl ReplicatedKeys {
         with: NodeId,
         digest: u32,
     ) {
+        if self.sync.pusher.awaits_peer() {
+            self.advance_push(base);
+        }
         if digest != self.store.records.digest() {
             return self.sync.on_divergence(base.state.now, &base.state.config);
         }
@@ -116,7 +133,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Handles an ack. Returns `false` if it does not belong to the round.
+    /// Handles an ack. Returns `false` if it does not belong to a round.
     pub(crate) fn on_round_ack<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -124,45 +141,50 @@ impl ReplicatedKeys {
         nonce: u32,
         digest: u32,
     ) -> bool {
-        let Some(round) = &self.sync.round else { return false };
-        let expected = round.nonce(&base.state.table, &from);
-        if nonce != expected && nonce != !expected {
-            return false;
-        }
         let is_equal = digest == self.store.records.digest();
-        if let Some(round) = &mut self.sync.round {
+        for direction in Direction::BOTH {
+            let Some(round) = self.sync.round_mut(direction) else { continue };
+            let expected = round.nonce(&base.state.table, &from);
+            if nonce != expected && nonce != !expected {
+                continue;
+            }
             round.may_be_stale |= nonce != expected;
             round.on_ack(&self.store.cx(base), from, is_equal);
+            if is_equal && direction == Direction::TwoWay {
+                self.on_round_confirmed(base, from, true);
+            }
+            self.advance(base, direction);
+            return true;
         }
-        if is_equal {
-            self.on_round_confirmed(base, from, true);
-        }
-        self.advance_round(base);
-        true
+        false
     }
 
-    /// Passes an anti-entropy message to the sweep. Returns `false` if it does not belong to the sweep.
+    /// Passes an anti-entropy message to the sweeps. Returns `false` if it belongs to neither.
     pub(crate) fn on_sweep_reply<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         from: Option<NodeId>,
         message: &RepairMessage<'_>,
     ) -> bool {
-        let Some(sweep) = self.sync.sweep_with(from) else { return false };
-        let progress = match message {
-            RepairMessage::Digests(digests) => {
-                sweep.on_digests(&self.store, digests).then_some(Progress::Advanced)
+        let mut is_expected = false;
+        for direction in Direction::BOTH {
+            let Some(sweep) = self.sync.sweep_with(direction, from) else { continue };
+            let progress = match message {
+                RepairMessage::Digests(digests) => {
+                    sweep.on_digests(&self.store, digests).then_some(Progress::Advanced)
+                }
+                RepairMessage::Sync(list) => sweep.on_list(&mut self.store.cx(base), *list),
+                RepairMessage::Roots(_) | RepairMessage::SyncEnd(_) => None,
+            };
+            if progress == Some(Progress::Advanced) {
+                self.on_sweep_progress(base, direction);
             }
-            RepairMessage::Sync(list) => sweep.on_list(&mut self.store.cx(base), *list),
-            RepairMessage::Roots(_) | RepairMessage::SyncEnd(_) => None,
-        };
-        if progress == Some(Progress::Advanced) {
-            self.on_sweep_progress(base);
+            is_expected |= progress.is_some();
         }
-        progress.is_some()
+        is_expected
     }
 
-    /// Lets a merged record complete its key in the sweep.
+    /// Lets a merged record complete its key in the sweeps.
     pub(crate) fn pass_record_to_sweep<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -174,19 +196,21 @@ impl ReplicatedKeys {
         let is_assembled =
             record.has_value() && record.value.len() > base.state.config.datagram_budget;
         let via = if is_assembled { Via::Reply } else { source.via };
-        if let Some(round) = &mut self.sync.round
-            && let Some(sweep) = &mut round.sweep
-            && sweep.on_record(&self.store, writer_id, record, source.member, via)
-        {
-            self.on_sweep_progress(base);
+        for direction in Direction::BOTH {
+            if let Some(round) = self.sync.round_mut(direction)
+                && let Some(sweep) = &mut round.sweep
+                && sweep.on_record(&self.store, writer_id, record, source.member, via)
+            {
+                self.on_sweep_progress(base, direction);
+            }
         }
     }
 
-    fn on_sweep_progress<A: Address>(&mut self, base: &mut Membership<A>) {
-        if let Some(round) = &mut self.sync.round {
+    fn on_sweep_progress<A: Address>(&mut self, base: &mut Membership<A>, direction: Direction) {
+        if let Some(round) = self.sync.round_mut(direction) {
             round.timeouts = 0;
         }
-        self.advance_round(base);
+        self.advance(base, direction);
     }
 
     /// Applies a page of a peer's history if the fingerprints match. Otherwise schedules the sweep that it needs.
@@ -207,20 +231,22 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Handles the timeouts of the history fetch and of the round, and starts a scheduled round.
+    /// Handles the timeouts of the history fetch, the push and the round, and starts a scheduled round.
     pub(crate) fn on_sync_timeout<A: Address>(&mut self, base: &mut Membership<A>) {
         self.sync.history.on_timeout(&mut base.cx());
+        if self.sync.pusher.due.is_some_and(|due| due <= base.state.now) {
+            self.on_push_timeout(base);
+        }
         if self.sync.due.is_none_or(|due| due > base.state.now) {
             return;
         }
-        let is_awaited = self.sync.has_pending_barrier() || self.sync.is_handing_over();
+        let is_awaited = self.sync.has_pending_barrier();
         if base.state.timing.is_congested() && !base.has_all_members() && !is_awaited {
             // On a congested link the member list comes first, because keys of unknown owners are dropped.
             self.sync.due = Some(base.state.now + base.state.timing.repair_interval());
             return;
         }
-        if !self.sync.is_handing_over()
-            && let Some(round) = &mut self.sync.round
+        if let Some(round) = &mut self.sync.round
             && let Some(sweep) = &mut round.sweep
             && self.downloads.keys().any(|key| sweep.awaits_value(key))
         {
@@ -233,6 +259,27 @@ impl ReplicatedKeys {
         if self.sync.on_due(&mut self.store.cx(base), is_quiet, is_transferring) {
             self.advance_round(base);
         }
+    }
+
+    fn on_push_timeout<A: Address>(&mut self, base: &mut Membership<A>) {
+        let is_transferring = base.state.transport.requests.is_syncing(Set::Keys);
+        let sync = &mut *self.sync;
+        if let Some(round) = &mut sync.pusher.round {
+            round.on_timeout(&mut self.store.cx(base), &mut sync.rng, None, is_transferring);
+        }
+        self.advance_push(base);
+    }
+
+    fn advance<A: Address>(&mut self, base: &mut Membership<A>, direction: Direction) {
+        match direction {
+            Direction::TwoWay => self.advance_round(base),
+            Direction::OneWay => self.advance_push(base),
+        }
+    }
+
+    fn advance_push<A: Address>(&mut self, base: &mut Membership<A>) {
+        let sync = &mut *self.sync;
+        sync.pusher.advance(&mut self.store.cx(base), &mut sync.rng, &mut sync.gateway);
     }
 
     pub(super) fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
@@ -256,8 +303,7 @@ impl ReplicatedKeys {
     ) {
         let Some(Round { began, may_be_stale, .. }) = self.sync.round else { return };
         self.sync.state.extend_trust(trust_deadline(base.state.now, &base.state.config));
-        if self.sync.handover.is_none()
-            && (is_equal || !may_be_stale)
+        if (is_equal || !may_be_stale)
             && let Some(pages) = self.sync.history.take_pages(&base.cx(), peer, began)
         {
             for page in &pages {

@@ -4,6 +4,7 @@
 //! gateway contacts that peer, and reports whether it is still importing. The member then gets the keys within its
 //! zone. It bypasses gateways that do not deliver.
 
+use super::Direction;
 use super::sweep::StallCause;
 use crate::id::ShortIds;
 use crate::keys::ReplicatedKeys;
@@ -93,10 +94,11 @@ impl ReplicatedKeys {
         else {
             return;
         };
-        if let Some(sweep) = self.sync.sweep_with(Some(from)) {
-            let cause =
-                if status.is_importing { StallCause::Downloading } else { StallCause::Idle };
-            sweep.stall_cause = sweep.stall_cause.max(cause);
+        let cause = if status.is_importing { StallCause::Downloading } else { StallCause::Idle };
+        for direction in Direction::BOTH {
+            if let Some(sweep) = self.sync.sweep_with(direction, Some(from)) {
+                sweep.stall_cause = sweep.stall_cause.max(cause);
+            }
         }
         if status.key.is_some() {
             self.downloads.gateway.on_status(from, status.is_importing);

@@ -11,11 +11,12 @@
 //! | The application sets a [`Barrier`]. | At once, or after the round of an earlier barrier | Three |
 //! | The node is stale: it has joined, or a dead member has returned. | After 5 × `repair.interval`, or at once after a welcome if the last peer agreed | Three |
 //! | Keys change, or digests differ. | Every 25 × `repair.interval` | One |
-//! | The node leaves, and hands over its shared keys. | At once | One that is staying |
 //!
-//! Except in a hand-over, a round also waits for its *required* peer, if it has one: the seed, or else the peer whose
-//! [`history`] pages are waiting. In a periodic round, that peer replaces the random one. A round without a barrier, a
-//! hand-over or a required peer is skipped if digests agree and no rumour is active, or if the store is overflowing.
+//! A round also waits for its *required* peer, if it has one: the seed, or else the peer whose [`history`] pages are
+//! waiting. In a periodic round, that peer replaces the random one. A round without a barrier or a required peer is
+//! skipped if digests agree and no rumour is active, or if the store is overflowing.
+//!
+//! A one-way barrier and a leave need only one peer to have this node's shared keys, so they use a [`push`].
 //!
 //! # Joining
 //!
@@ -36,6 +37,7 @@
 mod handle;
 pub(crate) mod history;
 mod import;
+mod push;
 mod repair;
 mod round;
 mod search;
@@ -48,6 +50,7 @@ mod tests;
 use alloc::boxed::Box;
 
 use history::HistoryFetch;
+use push::Pusher;
 use round::{Round, RoundEvent};
 use search::SeedSearch;
 use state::{Phase, SyncState};
@@ -77,18 +80,24 @@ const TRUSTED_PERIODS: u32 = 3;
 
 /// A marker for the point in time up to which a node exchanges keys with its peers.
 ///
-/// [`Node::keys_barrier`](crate::Node::keys_barrier) creates a barrier, and
-/// [`Keys::has_passed`](crate::Keys::has_passed) reports when the exchange is complete.
+/// [`Node::keys_barrier`](crate::Node::keys_barrier) or [`Node::push_barrier`](crate::Node::push_barrier) creates a
+/// barrier, and [`Keys::has_passed`](crate::Keys::has_passed) reports when the exchange is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Barrier(u64);
+pub struct Barrier {
+    direction: Direction,
+    number: u64,
+}
 
-/// The progress of a leaving node in handing its shared keys to a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Handover {
-    Running,
-    Confirmed,
-    /// No live peer is staying.
-    Impossible,
+/// Which of the two concurrent rounds is meant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Direction {
+    #[default]
+    TwoWay,
+    OneWay,
+}
+
+impl Direction {
+    const BOTH: [Self; 2] = [Self::TwoWay, Self::OneWay];
 }
 
 /// Schedules a node's rounds, one at a time, and tracks their results.
@@ -99,14 +108,16 @@ pub(crate) struct Synchronizer {
     round: Option<Round>,
     /// During a round, its retransmission timeout. Otherwise the start of the next round.
     due: Option<Instant>,
-    /// The latest barrier that the application has set.
-    last_barrier: Barrier,
+    /// The latest two-way barrier that the application has set.
+    last_barrier: u64,
     /// The latest barrier that was set before the current round began. It passes when that round succeeds.
-    covered_barrier: Barrier,
-    passed_barrier: Barrier,
+    covered_barrier: u64,
+    passed_barrier: u64,
     /// Whether the application has written since the last round began.
     has_written: bool,
-    handover: Option<Handover>,
+    pusher: Pusher,
+    /// The request that hands the shared keys over, once this node is leaving.
+    handover: Option<u64>,
     pub(super) history: HistoryFetch,
     gateway: Gateway,
     /// The earliest time at which this node, as a gateway, contacts another zone for a member.
@@ -120,10 +131,11 @@ impl Synchronizer {
             state: SyncState::NEW,
             round: None,
             due: None,
-            last_barrier: Barrier(0),
-            covered_barrier: Barrier(0),
-            passed_barrier: Barrier(0),
+            last_barrier: 0,
+            covered_barrier: 0,
+            passed_barrier: 0,
             has_written: false,
+            pusher: Pusher::default(),
             handover: None,
             history: HistoryFetch::new(now),
             gateway: Gateway::default(),
@@ -133,20 +145,18 @@ impl Synchronizer {
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
     pub(crate) fn is_handing_over(&self) -> bool {
-        self.handover == Some(Handover::Running)
+        self.handover.is_some() && self.pusher.round.is_some()
     }
 
-    /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round unless it
-    /// is a hand-over, since its confirmations are out of date. Earlier equal digests count until one differs.
+    /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round, since
+    /// its confirmations are out of date. Earlier equal digests count until one differs.
     pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>) {
         if !self.state.is_stale() {
             debug!(cx, "keys may be stale");
         }
         self.state.become_stale();
         self.gateway.reset();
-        if self.handover.is_none() {
-            self.round = None;
-        }
+        self.round = None;
         if self.has_pending_barrier() {
             self.schedule(cx.now);
         } else if self.state.seed().is_some() || self.due.is_some() {
@@ -158,9 +168,16 @@ impl Synchronizer {
         self.last_barrier > self.passed_barrier
     }
 
-    /// Returns the sweep, if it is with this peer.
-    fn sweep_with(&mut self, peer: Option<NodeId>) -> Option<&mut Sweep> {
-        self.round.as_mut()?.sweep.as_mut().filter(|sweep| Some(sweep.with) == peer)
+    fn round_mut(&mut self, direction: Direction) -> Option<&mut Round> {
+        match direction {
+            Direction::TwoWay => self.round.as_mut(),
+            Direction::OneWay => self.pusher.round.as_mut(),
+        }
+    }
+
+    /// Returns a round's sweep, if it is with this peer.
+    fn sweep_with(&mut self, direction: Direction, peer: Option<NodeId>) -> Option<&mut Sweep> {
+        self.round_mut(direction)?.sweep.as_mut().filter(|sweep| Some(sweep.with) == peer)
     }
 
     /// Handles a changed key or a differing digest, and schedules a round if none is planned.
@@ -172,9 +189,9 @@ impl Synchronizer {
         }
     }
 
-    /// Schedules a round to start no later than `at`. Does nothing during a round or a hand-over.
+    /// Schedules a round to start no later than `at`. Does nothing during a round.
     fn schedule(&mut self, at: Instant) {
-        if self.round.is_none() && self.handover.is_none() {
+        if self.round.is_none() {
             self.due = time::earliest([self.due, Some(at)]);
         }
     }
@@ -195,7 +212,7 @@ impl Synchronizer {
         }
         let has_source = self.state.source.is_some();
         let takes_any = self.state.awaited_seed().is_none() && !has_source;
-        if (is_seed || takes_any) && self.handover.is_none() {
+        if is_seed || takes_any {
             self.history.begin_if_due(cx, peer, has_source);
         }
         if is_seed && self.state.is_newcomer && self.history.is_running() {
@@ -234,9 +251,6 @@ impl Synchronizer {
     /// Returns the peer that must confirm before the round can finish: the seed, or else the source of waiting history
     /// pages. Gives up on that source if it is no longer live.
     fn required_peer<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<NodeId> {
-        if self.handover.is_some() {
-            return None;
-        }
         let round = self.round.as_ref()?;
         // A source that has confirmed without releasing its pages needs another round.
         let source =
@@ -250,20 +264,14 @@ impl Synchronizer {
 
     /// Starts a round, replacing the current one. It sends nothing until `advance` is called.
     fn begin_round(&mut self, now: Instant) {
-        let is_handover = self.handover.is_some();
         let is_urgent = self.has_pending_barrier() || self.state.is_stale();
         let has_required_peer =
             self.state.seed().is_some() || self.history.source_to_sweep(now).is_some();
-        let quorum = match self.handover {
-            None if is_urgent => QUORUM,
-            // The required peer's confirmation is enough.
-            None if has_required_peer => 0,
-            _ => 1,
-        };
-        let mut round = Round::new(now, &mut self.rng, quorum, is_handover);
+        // Otherwise one confirmation is enough, and a required peer gives that.
+        let quorum = if is_urgent { QUORUM } else { usize::from(!has_required_peer) };
+        let mut round = Round::new(now, &mut self.rng, quorum, false);
         round.is_awaited |= self.has_pending_barrier();
-        round.defers_to_gateway =
-            !is_handover && (!round.is_awaited || self.state.is_catching_up());
+        round.defers_to_gateway = !round.is_awaited || self.state.is_catching_up();
         self.round = Some(round);
         self.covered_barrier = self.last_barrier;
         self.has_written = false;
@@ -293,10 +301,6 @@ impl Synchronizer {
             Count(round.confirmed.len() as u64, "confirmation")
         );
         self.due = None;
-        if let Some(handover) = &mut self.handover {
-            *handover = if has_succeeded { Handover::Confirmed } else { Handover::Impossible };
-            return;
-        }
         if has_succeeded {
             debug_assert!(self.passed_barrier <= self.covered_barrier, "barriers pass in order");
             if self.state.is_stale() {
@@ -330,7 +334,6 @@ impl Synchronizer {
         let is_needed = self.has_pending_barrier()
             || self.state.seed().is_some()
             || self.history.sweep_from().is_some()
-            || self.is_handing_over()
             || (!is_quiet && !cx.store.view().is_overflowing());
         if !is_needed {
             self.round = None;
@@ -360,7 +363,7 @@ impl Synchronizer {
 impl Timer for Synchronizer {
     fn next_timeout(&self) -> Option<Instant> {
         let search = self.state.search().and_then(|search| search.retry_at);
-        time::earliest([self.due, self.history.next_timeout(), search])
+        time::earliest([self.due, self.pusher.due, self.history.next_timeout(), search])
     }
 }
 

@@ -10,7 +10,7 @@
 //!
 //! Once a peer has confirmed, the round skips the peers that cannot: those that ignore five pings, and those whose
 //! sweeps keep failing. A failure does not count while the peer reports that it is
-//! [downloading](StallCause::Downloading). A node whose store overflows skips nobody, except in a hand-over.
+//! [downloading](StallCause::Downloading). A node whose store overflows skips nobody, except in a [push](super::push).
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -46,7 +46,7 @@ const MAX_TIMEOUT_DOUBLINGS: u8 = 3;
 /// Maximum backoff exponent, including failed sweeps and the node's congestion level.
 const MAX_DOUBLINGS: u8 = 7;
 
-/// Number of further peers that a round pings during a hand-over, or after a ping timed out.
+/// Number of further peers that a round pings if it is one-way, or after a ping timed out.
 const SPARE_PEERS: usize = 2;
 
 /// Number of random draws to find a member of this zone that can replace a remote peer.
@@ -62,8 +62,8 @@ pub(super) struct Round {
     salt: u32,
     /// Number of peers that must confirm. A smaller cluster needs all of its peers.
     quorum: usize,
-    /// Whether this node hands its shared keys over to a peer that stays.
-    is_handover: bool,
+    /// Whether the round only pushes the shared keys, to a peer that stays.
+    is_one_way: bool,
     /// Whether a barrier or a leave waits for this round, which must then push all of this node's keys.
     pub(super) is_awaited: bool,
     /// Whether sweeps of remote peers wait until this zone's gateway is idle.
@@ -110,13 +110,13 @@ pub(super) enum RoundEvent {
 }
 
 impl Round {
-    pub(super) fn new(now: Instant, rng: &mut Rng, quorum: usize, is_handover: bool) -> Self {
+    pub(super) fn new(now: Instant, rng: &mut Rng, quorum: usize, is_one_way: bool) -> Self {
         Self {
             began: now,
             salt: rng.next_u32(),
             quorum,
-            is_handover,
-            is_awaited: is_handover,
+            is_one_way,
+            is_awaited: is_one_way,
             defers_to_gateway: false,
             awaits_gateway: false,
             predates_import: false,
@@ -174,7 +174,7 @@ impl Round {
         if is_equal {
             self.confirmed.push(from);
             self.is_delivered = true;
-        } else if self.is_handover || !cx.store.view().is_overflowing() {
+        } else if self.is_one_way || !cx.store.view().is_overflowing() {
             self.differing.push(from);
         } else {
             // A sweep cannot complete while the store is full.
@@ -203,7 +203,7 @@ impl Round {
             self.on_abandoned(&sweep);
             return Some(RoundEvent::Overdue(sweep.with));
         }
-        let is_full = !self.is_handover && cx.store.view().is_overflowing();
+        let is_full = !self.is_one_way && cx.store.view().is_overflowing();
         if self.was_full && !is_full {
             // The full store caused the failures so far, not the peers.
             self.timeouts = 0;
@@ -223,7 +223,7 @@ impl Round {
             }
             self.differing.retain(|peer| missing > 0 || Some(*peer) == required);
             let peer = self.next_peer(cx, rng, gateway, required);
-            self.sweep = peer.map(|with| Sweep::new(cx, with, self.is_handover));
+            self.sweep = peer.map(|with| Sweep::new(cx, with, self.is_one_way));
             self.awaits_gateway = peer.is_none() && !self.differing.is_empty();
             if peer.is_none() && !self.awaits_gateway && self.unanswered == 0 && self.timeouts == 0
             {
@@ -340,7 +340,7 @@ impl Round {
         rng: &mut Rng,
         required: Option<NodeId>,
     ) {
-        let spare = if self.is_handover || self.timeouts > 0 { SPARE_PEERS } else { 0 };
+        let spare = if self.is_one_way || self.timeouts > 0 { SPARE_PEERS } else { 0 };
         let peers = match self.missing_confirmations(cx.table) {
             0 => required.into_iter().collect(),
             missing => cx
@@ -386,6 +386,6 @@ impl Round {
             || self.sweep.as_ref().is_some_and(|sweep| sweep.with == *id);
         !has_answered
             && slot.member.has_keys()
-            && (!self.is_handover || slot.member.claim.phase == Phase::Up)
+            && (!self.is_one_way || slot.member.claim.phase == Phase::Up)
     }
 }

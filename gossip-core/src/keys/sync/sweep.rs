@@ -109,8 +109,8 @@ pub(super) struct Sweep {
     pub(super) with: NodeId,
     /// When the sweep fails even if the peer keeps replying. The keys that have arrived shorten the next sweep.
     pub(super) deadline: Instant,
-    /// Whether this node is leaving, so that the sweep only pushes shared keys.
-    is_handover: bool,
+    /// Whether the sweep only pushes shared keys.
+    is_one_way: bool,
     /// Whether the peer gets the keys that it lacks entirely. Otherwise it must fetch them itself.
     pub(super) pushes: bool,
     pub(super) stall_cause: StallCause,
@@ -121,12 +121,12 @@ pub(super) struct Sweep {
 }
 
 impl Sweep {
-    pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_handover: bool) -> Self {
+    pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_one_way: bool) -> Self {
         let deadline = cx.now + cx.config.repair.interval * DEADLINE_INTERVALS;
         let mut sweep = Self {
             with,
             deadline,
-            is_handover,
+            is_one_way,
             pushes: true,
             stall_cause: StallCause::Silent,
             branches: Vec::new(),
@@ -204,8 +204,8 @@ impl Sweep {
         let ours = store.records.digests(prefix);
         let mut differing = 0;
         for (digit, digest) in ours.into_iter().enumerate() {
-            // A hand-over only pushes, so it skips the subtrees that are empty here.
-            let is_skipped = self.is_handover && digest == 0;
+            // A one-way sweep skips the subtrees that are empty here.
+            let is_skipped = self.is_one_way && digest == 0;
             if !is_skipped && digest.to_le_bytes() != digests.digests[digit] {
                 differing |= 1 << digit;
             }
@@ -325,7 +325,7 @@ impl Sweep {
             _ => Some(UNREACHABLE),
         };
         let is_listed = !theirs.is_empty();
-        let is_wanted = is_listed && !self.is_handover;
+        let is_wanted = is_listed && !self.is_one_way;
         let must_push = to_push.is_some() && (is_listed || self.pushes);
         (must_push || is_wanted).then_some(Difference {
             short,
@@ -342,7 +342,7 @@ impl Sweep {
         let record = store.record(slot, NOT_A_RUMOR, cx.now)?;
         let must_push = match store.owner(store.records.slot(slot)) {
             Some(owner) => {
-                WriterId::Owner(owner) == store.writer_id(Scope::Own) && !self.is_handover
+                WriterId::Owner(owner) == store.writer_id(Scope::Own) && !self.is_one_way
             }
             None => true,
         };

@@ -156,7 +156,11 @@ fn history_fetch_is_abandoned_at_the_sweep_deadline() {
     sync.advance(&mut world.cx());
     for digests in forged_digests().take(600) {
         assert!(sync.history.sweep_from().is_some());
-        assert!(sync.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
+        assert!(
+            sync.sweep_with(Direction::TwoWay, Some(id(1)))
+                .unwrap()
+                .on_digests(&world.store, &digests)
+        );
         world.base.wait(100);
         sync.advance(&mut world.cx());
     }
@@ -175,7 +179,7 @@ fn forged_digests_take_bounded_memory() {
 fn list_nothing(world: &mut World, sync: &mut Synchronizer, peer: u32, digits: u16) {
     for prefix in Prefix::ROOT.children(digits) {
         let (first, last) = prefix.range();
-        let sweep = sync.sweep_with(Some(id(peer))).unwrap();
+        let sweep = sync.sweep_with(Direction::TwoWay, Some(id(peer))).unwrap();
         let list = Sync { first, last, items: Items(&[]) };
         assert_eq!(sweep.on_list(&mut world.cx(), list), Some(Progress::Advanced));
     }
@@ -220,7 +224,7 @@ fn reported_download_clears_the_penalties_of_a_silent_peer() {
         for cause in [StallCause::Silent, reported, StallCause::Silent] {
             sync.round.as_mut().unwrap().on_ack(&world.cx(), id(2), false);
             sync.advance(&mut world.cx());
-            let sweep = sync.sweep_with(Some(id(2))).unwrap();
+            let sweep = sync.sweep_with(Direction::TwoWay, Some(id(2))).unwrap();
             sweep.stall_cause = cause;
             sweep.deadline = now;
             assert_eq!(sync.advance(&mut world.cx()), Some(RoundEvent::Overdue(id(2))));
@@ -287,7 +291,10 @@ fn frame_or_download_older_than_the_listed_version_does_not_complete_a_key() {
             keys.store = store.clone();
             let record = store.record(slot, 0, now).unwrap();
             keys.pass_record_to_sweep(&mut base, &source, store.writer_id(Scope::Shared), &record);
-            assert_eq!(keys.sync.sweep_with(Some(id(1))).unwrap().backlog(), backlog);
+            assert_eq!(
+                keys.sync.sweep_with(Direction::TwoWay, Some(id(1))).unwrap().backlog(),
+                backlog
+            );
         }
     }
 }

@@ -137,6 +137,34 @@ fn barrier_skips_an_unreachable_live_peer() {
     assert_eq!(writers.until(&mut sim, ms(30_000), is_behind), None);
 }
 
+#[test]
+fn push_barrier_waits_for_one_peer_beside_a_crashed_one_and_a_waiting_barrier() {
+    let mut sim = cluster(1, 3, &Config::lan());
+    sim.crash(2);
+    let two_way = sim.command(0, |node, now| node.keys_barrier(now));
+    for key in ["a", "b", "c"] {
+        set(&mut sim, 0, key, b"value");
+        let barrier = sim.command(0, |node, now| node.push_barrier(now));
+        assert!(sim.run_until(ms(50), |sim| sim.node(0).keys().has_passed(barrier)).is_some());
+        assert!(has(&sim, 1, key));
+    }
+    assert!(!sim.node(0).keys().has_passed(two_way));
+}
+
+#[test]
+fn push_barrier_resumes_when_a_peer_returns() {
+    let mut sim = cluster(1, 2, &Config::lan());
+    sim.crash(1);
+    sim.run_for(ms(30_000));
+    set(&mut sim, 0, "a", b"value");
+    let barrier = sim.command(0, |node, now| node.push_barrier(now));
+    let has_passed = |sim: &Sim| sim.node(0).keys().has_passed(barrier);
+    assert_eq!(sim.run_until(ms(30_000), has_passed), None);
+    let newcomer = add(&mut sim, 0);
+    assert!(sim.run_until(ms(3_000), has_passed).is_some());
+    assert!(has(&sim, newcomer, "a"));
+}
+
 /// Writes a value on node 0, and returns the number of peers that have it when a barrier passes.
 fn copies_at_barrier(sim: &mut Sim, len: usize) -> usize {
     set(sim, 0, "mine", &vec![0; len]);

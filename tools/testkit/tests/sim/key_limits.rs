@@ -143,6 +143,20 @@ fn refusing_member_warns_once_and_is_not_caught_up() {
 }
 
 #[test]
+fn refusing_member_pushes_its_writes() {
+    for case in CASES {
+        let mut sim = case.cluster(LAST);
+        set(&mut sim, LAST, Scope::Shared, "own", b"old");
+        case.exceed(&mut sim);
+        sim.command(LAST, |node, now| node.remove_key(now, Scope::Shared, b"own")).unwrap();
+        let barrier = sim.command(LAST, |node, now| node.push_barrier(now));
+        let took = sim.run_until(SECOND, |sim| sim.node(LAST).keys().has_passed(barrier));
+        assert!(took.is_some() && sim.node(LAST).keys().is_refusing(), "{}", case.setting);
+        assert!((0..LAST).any(|peer| sim.node(peer).keys().get_shared(b"own").is_none()));
+    }
+}
+
+#[test]
 fn refused_keys_cause_little_idle_traffic() {
     let mut highest = 0;
     for case in CASES {
