@@ -120,9 +120,13 @@ impl Engine {
         let writer = keys_writer.as_mut()?;
         let flush = writer.begin_flush(node);
         let needs_thread = writer.needs_thread(self.now(), node);
+        let awaits_retry = writer.write_error().is_some();
         drop(state);
         if needs_thread {
             self.spawn_file_write(Self::save_keys);
+        } else if awaits_retry {
+            // The flush has brought the retry forward.
+            self.link.wake_driver();
         }
         Some(flush)
     }

@@ -316,7 +316,10 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases / 8, ..ProptestConfig::default() })]
 
     #[test]
-    fn acknowledged_changes_survive_a_power_loss_at_any_operation(steps in prop::collection::vec(step(), 0..80), tear: usize) {
+    fn acknowledged_changes_survive_a_power_loss_at_any_operation(
+        steps in prop::collection::vec(step(), 0..80),
+        tear: usize,
+    ) {
         let mut host = Host::new(STATIC_KEYS.into());
         host.disk.0.lock().tear = tear;
         host.disk.0.lock().is_recording = true;
@@ -379,6 +382,33 @@ fn stop_during_a_write_saves_the_later_changes() {
     host.writer.on_stop();
     while host.work() {}
     assert!(!host.writer.has_unsaved(&host.node));
+}
+
+#[test]
+fn retries_back_off_unless_a_flush_waits() {
+    let mut host = Host::new(0);
+    let fail = |host: &mut Host| {
+        host.disk.0.lock().fault = Some((0, libc::ENOSPC));
+        while host.work() {}
+        let due = host.writer.deadline(&host.node).unwrap();
+        due.saturating_duration_since(host.clock.now())
+    };
+    for _ in 0..2 {
+        host.write(0, Some(1));
+        host.flush();
+        for seconds in [2, 4, 8, 16, 32, 32] {
+            let pause = fail(&mut host);
+            assert_eq!(pause.as_secs(), seconds);
+            host.clock.advance(pause);
+        }
+        fail(&mut host);
+        host.disk.0.lock().fault = None;
+        host.flush();
+        assert!(!host.work());
+        host.clock.advance(Duration::from_secs(2));
+        while host.work() {}
+        assert!(!host.writer.has_unsaved(&host.node));
+    }
 }
 
 #[test]

@@ -18,8 +18,11 @@ use crate::error::KeysFileError;
 /// Minimum time between batches that nobody waits for, such as those of replicated writes.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Time from a failed write to the next attempt.
+/// Time from a failed write to the next attempt, if it was the first failure or a new flush waits.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The limit to which that time doubles otherwise, because each attempt writes a whole checkpoint.
+const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(32);
 
 /// The factor by which the log may exceed its checkpoint. Checkpoints then add at most half to the bytes written.
 const LOG_FACTOR: usize = 2;
@@ -66,6 +69,9 @@ pub(crate) struct KeysWriter {
     checkpoint_len: usize,
     pub(super) log_len: usize,
     failures: u64,
+    failed_at: Instant,
+    /// The time from the next failure to its retry.
+    backoff: Duration,
     /// The error of the last write, until the changes are on disk again.
     failure: Option<Arc<KeysFileError>>,
     /// Whether the file was damaged at the start.
@@ -94,6 +100,8 @@ impl KeysWriter {
             checkpoint_len: 0,
             log_len: 0,
             failures: 0,
+            failed_at: now,
+            backoff: RETRY_INTERVAL,
             failure: None,
             was_damaged: false,
             error: None,
@@ -130,6 +138,9 @@ impl KeysWriter {
     /// Asks for the changes so far to be written without delay.
     pub(crate) fn begin_flush(&mut self, node: &Node) -> Flush {
         self.awaited = self.taken + u64::from(node.keys().unexported_bytes() > 0);
+        if self.failure.is_some() {
+            self.next_at = self.failed_at + RETRY_INTERVAL;
+        }
         Flush { batch: self.awaited, failures: self.failures }
     }
 
@@ -228,7 +239,9 @@ impl KeysWriter {
             self.failures += 1;
             self.has_gap = true;
             self.next_page = None;
-            self.next_at = now + RETRY_INTERVAL;
+            self.failed_at = now;
+            self.next_at = now + self.backoff;
+            self.backoff = MAX_RETRY_INTERVAL.min(self.backoff * 2);
             return;
         }
         let ends_checkpoint = batch.page.as_ref().is_some_and(|page| page.is_last);
@@ -239,6 +252,7 @@ impl KeysWriter {
         if batch.appends || ends_checkpoint {
             self.saved = batch.number;
             self.failure = None;
+            self.backoff = RETRY_INTERVAL;
             self.next_at = now + BATCH_INTERVAL;
         }
     }
