@@ -202,7 +202,8 @@ pub(crate) fn keys_moved_aside(node: NodeId, file: &Path) {
 }
 
 pub(crate) fn keys_torn(node: NodeId, file: &Path) {
-    warn!(%node, file = %file.display(), "dropped the incomplete end of the keys file, which is normal only after a crash");
+    let file = file.display();
+    warn!(%node, %file, "dropped the incomplete end of the keys file, which is normal only after a crash");
 }
 
 pub(crate) fn keys_without_history(node: NodeId, copy: &Path) {

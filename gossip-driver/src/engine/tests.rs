@@ -2,6 +2,7 @@
 
 mod alias;
 mod barrier;
+mod conflicts;
 mod connections;
 mod files;
 mod guarantees;

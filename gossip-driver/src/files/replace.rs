@@ -233,6 +233,31 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
+    fn file_of_another_group_keeps_it_without_the_right_to_give_files_away() {
+        use rustix::thread::{CapabilitySet, capabilities, set_capabilities};
+
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("file");
+        fs::write(&file, "old").unwrap();
+        // Only root can set this up. Otherwise the file stays in this user's group.
+        let _ = chown(&file, None, Some(2_345));
+        let before = file.metadata().unwrap();
+        // Capabilities belong to a thread.
+        let write = || {
+            let mut sets = capabilities(None).unwrap();
+            sets.effective.remove(CapabilitySet::CHOWN);
+            set_capabilities(None, sets).unwrap();
+            replace(&file, "new").unwrap();
+        };
+        std::thread::scope(|scope| scope.spawn(write).join().unwrap());
+        let after = file.metadata().unwrap();
+        assert_eq!((after.gid(), after.mode()), (before.gid(), before.mode()));
+        assert_eq!(fs::read_to_string(&file).unwrap(), "new");
+        assert_eq!(fs::read_dir(&folder).unwrap().count(), 1, "no temporary file remains");
+    }
+
+    #[test]
     fn open_descriptor_is_appended_to() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");

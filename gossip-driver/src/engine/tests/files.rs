@@ -146,3 +146,21 @@ fn flush_fails_and_barrier_waits_until_the_file_can_be_written() {
     assert_eq!(barrier.wait_timeout(Duration::ZERO), Some(true));
     assert_eq!(saved_value(&path, "a").unwrap(), b"1");
 }
+
+#[test]
+fn writes_continue_after_a_log_subscriber_panics() {
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("data");
+    let path = folder.join("keys");
+    fs::create_dir(&folder).unwrap();
+    let nodes = [start(SEED, |builder| builder.keys_file(&path))];
+    let keys = nodes[0].1.handle.keys();
+    fs::remove_dir_all(&folder).unwrap();
+    keys.set(Scope::Shared, "a", "1").unwrap();
+    let panicking = Listener(tracing::Level::WARN, |_: &tracing::Event<'_>| panic!("a broken log"));
+    assert!(with_log(panicking, || keys.flush().wait()).is_err());
+
+    fs::create_dir(&folder).unwrap();
+    run(&nodes, Duration::from_secs(3));
+    assert_eq!(saved_value(&path, "a").unwrap(), b"1");
+}
