@@ -260,7 +260,7 @@ impl ReplicatedKeys {
     ) {
         let KeyChange { slot, was_visible, is_same_value, evicted } = change;
         self.store_signature(base, slot);
-        self.log_key(base.state.now, slot);
+        self.store.log_key(base.state.now, slot);
         self.on_keys_changed(base);
         if let Some(round) = round {
             self.replication.rumors.spread(&mut base.cx(), &self.store, slot, round, from);
@@ -309,9 +309,6 @@ impl ReplicatedKeys {
     /// Removes expired tombstones and keys.
     pub(crate) fn expire_keys<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(((owner, key), was_visible)) = self.store.expire(base.state.now) {
-            if let (None, Some(log)) = (owner, &mut self.change_log) {
-                log.add_time(base.state.now);
-            }
             self.on_keys_changed(base);
             if was_visible {
                 base.emit(Event::Key(KeyEvent::Removed { owner, key }));
@@ -351,12 +348,7 @@ impl ReplicatedKeys {
             if !self.store.is_own(&extract.of) && !is_signed_sequence(base, &extract.of) {
                 let before = self.store.history.digests();
                 self.store.learn(base.state.now, &extract);
-                // The digests cover only shared keys, like the log.
-                if let Some(log) = &mut self.change_log
-                    && self.store.history.digests() != before
-                {
-                    log.add_extract(&extract);
-                }
+                self.store.log_extract(&extract, before);
             }
         }
     }

@@ -23,7 +23,7 @@
 //! | --- | --- |
 //! | [`message`], [`encode`] | The wire format |
 //! | [`overflow`] | Pauses anti-entropy while peers have keys that exceed this node's limits |
-//! | [`persist`] | Logs changes for the keys file, and restores them |
+//! | [`persist`] | Restores the keys file |
 //! | [`drift`] | Detects clock skew |
 //! | [`annotations`], [`survey`] | Publish keyrings and zone RTTs in reserved keys |
 //!
@@ -76,7 +76,6 @@ use alloc::vec::Vec;
 use drift::PeerClocks;
 use message::KeysMessage;
 use overflow::{Cause, Overflow};
-use persist::ChangeLog;
 use store::{OwnWriter, Store};
 use survey::Survey;
 use sync::Synchronizer;
@@ -122,8 +121,6 @@ pub(crate) struct ReplicatedKeys {
     /// The causes for which `Refused` has been emitted during this overflow.
     reported_causes: Vec<Cause>,
     overflow: Option<Overflow>,
-    /// `None` unless the driver keeps a log.
-    change_log: Option<ChangeLog>,
 }
 
 impl ReplicatedKeys {
@@ -150,7 +147,6 @@ impl ReplicatedKeys {
             store_full_reported: false,
             reported_causes: Vec::new(),
             overflow: None,
-            change_log: None,
         }
     }
 

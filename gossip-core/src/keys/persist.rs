@@ -1,8 +1,4 @@
-//! Persistence of shared keys: the log of changes that a driver appends to its keys file, and its replay.
-//!
-//! The log has the [export format](super::store::saved), so an export and the changes after it restore as one. It
-//! lists every version that the store accepted, what the history learned from peers, and the time. Expiries are not
-//! listed, because the time implies them.
+//! Restores shared keys from an export, and from the [log of changes](super::store::change_log) after it.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -11,55 +7,14 @@ use core::time::Duration;
 use super::ReplicatedKeys;
 use super::command::exceeded_size;
 use super::message::KeyRecord;
-use super::store::history::Extract;
-use super::store::saved::{self, with_added_age, with_downtime};
+use super::store::saved::{with_added_age, with_downtime};
 use super::store::{KeyMerge, Refusal, Saved, WriterId, read_saved};
 use crate::membership::Membership;
-use crate::wire::NOT_A_RUMOR;
 use crate::{Address, CommandError, Instant};
 
-/// The changes that the driver has yet to take.
-#[derive(Clone, Debug, Default)]
-pub(super) struct ChangeLog {
-    bytes: Vec<u8>,
-    /// The last time in `bytes`.
-    time: Option<Instant>,
-}
-
-impl ChangeLog {
-    /// Logs the time, which applies to the entries after it.
-    pub(super) fn add_time(&mut self, now: Instant) {
-        if self.time.replace(now) != Some(now) {
-            saved::append_time(&mut self.bytes, now);
-        }
-    }
-
-    pub(super) fn add_extract(&mut self, extract: &Extract<'_>) {
-        saved::append_extract(&mut self.bytes, extract);
-    }
-}
-
 impl ReplicatedKeys {
-    /// Logs the new version in a slot, if that is a shared key.
-    pub(super) fn log_key(&mut self, now: Instant, slot: u32) {
-        if let Some(log) = &mut self.change_log
-            && let Some(record) = self.store.record(slot, NOT_A_RUMOR, now)
-            && record.writer.is_shared()
-        {
-            log.add_time(now);
-            saved::append_key(&mut log.bytes, &record);
-        }
-    }
-
-    pub(crate) fn unexported_bytes(&self) -> usize {
-        self.change_log.as_ref().map_or(0, |log| log.bytes.len())
-    }
-
-    /// Takes the changes, which end with the time. The first call starts the log.
     pub(crate) fn take_changes(&mut self, now: Instant) -> Vec<u8> {
-        let mut log = self.change_log.replace(ChangeLog::default()).unwrap_or_default();
-        log.add_time(now);
-        log.bytes
+        self.store.take_changes(now)
     }
 
     pub(crate) fn restore_shared_keys<A: Address>(
@@ -234,6 +189,51 @@ mod tests {
         assert_eq!(restarted.keys().get_shared(b"a").unwrap().value, b"newer");
     }
 
+    /// Returns the export of a node that wrote the key `a` at this time, cut off from all others.
+    fn write_elsewhere(seed: u8, now: Instant) -> Vec<u8> {
+        let mut writer = node(seed);
+        writer.set_wall_clock(at(0), 1_000);
+        writer.set_key(now, Scope::Shared, b"a", b"older", None).unwrap();
+        export(&writer, now)
+    }
+
+    #[test]
+    fn end_of_a_key_during_a_checkpoint_uncovers_nothing() {
+        for is_removed in [false, true] {
+            let mut node = node(0);
+            node.set_wall_clock(at(0), 1_000);
+            node.set_key(at(5), Scope::Shared, b"a", b"newer", Some(GRACE)).unwrap();
+            if is_removed {
+                node.remove_key(at(5), Scope::Shared, b"a").unwrap();
+            }
+            let mut file = node.export_shared_changes(at(5));
+            let next = node.export_shared_page(at(5), 0, &mut file).unwrap();
+            let now = at(5) + GRACE;
+            node.handle_timeout(now);
+            file.extend(node.export_shared_changes(now));
+            assert_eq!(node.export_shared_page(now, next, &mut file), None);
+
+            let mut restarted = restored(&file, now);
+            restarted.restore_shared_keys(now, &write_elsewhere(1, at(1)), Duration::ZERO).unwrap();
+            assert_eq!(restarted.keys().get_shared(b"a"), None, "removed: {is_removed}");
+        }
+    }
+
+    #[test]
+    fn expiry_is_restored_although_the_tombstone_of_a_zombie_follows_it() {
+        let mut node = node(0);
+        node.set_wall_clock(at(0), 1_000);
+        let mut log = node.export_shared_changes(at(0));
+        node.set_key(at(5), Scope::Shared, b"a", b"newest", Some(Duration::from_secs(1))).unwrap();
+        node.handle_timeout(at(6));
+        node.restore_shared_keys(at(6), &write_elsewhere(1, at(1)), Duration::ZERO).unwrap();
+        log.extend(node.export_shared_changes(at(6)));
+
+        let mut restarted = restored(&log, at(6));
+        restarted.restore_shared_keys(at(6), &write_elsewhere(2, at(2)), Duration::ZERO).unwrap();
+        assert_eq!(restarted.keys().get_shared(b"a"), None);
+    }
+
     #[test]
     fn removed_keys_do_not_count_towards_a_lowered_limit() {
         let mut writer = node(0);
@@ -280,16 +280,30 @@ mod tests {
         fn export_and_log_restore_the_store_and_its_history(
             steps in prop::collection::vec((0..4_u8, 0..4_u8, 0..400_u64), 0..40),
             export_at in 0..40_usize,
+            page_gap in 0..5_usize,
         ) {
+            let mut stranger = node(1);
+            for key in 0..4 {
+                stranger.set_key(at(0), Scope::Shared, &[key], b"older", None).unwrap();
+            }
             let mut node = node(0);
             let mut now = at(0);
+            node.set_wall_clock(now, 1_000);
             let mut bytes = node.export_shared_changes(now);
             let mut exports = Vec::new();
+            let mut next_page = None;
+            let write_page = |node: &mut Node<u32>, now, place, bytes: &mut Vec<u8>| {
+                bytes.extend(node.export_shared_changes(now));
+                node.export_shared_page(now, place, bytes)
+            };
             for (index, (action, key, seconds)) in steps.into_iter().enumerate() {
                 if index == export_at {
                     drop(node.export_shared_changes(now));
-                    bytes = node.export_shared_changes(now);
-                    bytes.extend(export(&node, now));
+                    bytes.clear();
+                    next_page = write_page(&mut node, now, 0, &mut bytes);
+                }
+                if let Some(place) = next_page.filter(|_| index >= export_at + page_gap) {
+                    next_page = write_page(&mut node, now, place, &mut bytes);
                 }
                 let value = vec![index as u8];
                 let ttl = Duration::from_secs(seconds + 1);
@@ -301,6 +315,9 @@ mod tests {
                 }
                 node.handle_timeout(now);
                 exports.push(export(&node, now));
+            }
+            while let Some(place) = next_page {
+                next_page = write_page(&mut node, now, place, &mut bytes);
             }
             bytes.extend(node.export_shared_changes(now));
 
@@ -314,6 +331,11 @@ mod tests {
                 restored.restore_shared_keys(now, &earlier, Duration::ZERO).unwrap();
                 prop_assert_eq!(restored.keys().iter().count(), node.keys().iter().count());
             }
+            // So it is with older writes that the node has never seen.
+            for node in [&mut node, &mut restored] {
+                node.restore_shared_keys(now, &export(&stranger, at(0)), Duration::ZERO).unwrap();
+            }
+            prop_assert_eq!(restored.keys().iter().count(), node.keys().iter().count());
         }
     }
 }

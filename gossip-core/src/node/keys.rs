@@ -303,7 +303,7 @@ impl<A: Address> Keys<'_, A> {
     /// Returns the size of the changes that [`Node::export_shared_changes`] has yet to return, in bytes.
     #[must_use]
     pub fn unexported_bytes(self) -> usize {
-        self.0.attached.keys.get().map_or(0, ReplicatedKeys::unexported_bytes)
+        self.store().map_or(0, Store::unexported_bytes)
     }
 
     /// Returns a fingerprint of only the shared keys and their tombstones.

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use super::history::Extract;
 use super::merge::KeyName;
 use super::{Store, Timing, WriterId};
 use crate::keys::message::KeyRecord;
@@ -52,6 +53,9 @@ impl Store {
         let name = self.key_name(slot);
         self.add_value_to_history(now, slot);
         self.add_end_to_history(now, slot);
+        if let (None, Some(log)) = (name.0, &mut self.change_log) {
+            log.add_time(now);
+        }
         Some((name, self.remove(slot).is_some()))
     }
 
@@ -76,18 +80,24 @@ impl Store {
     /// Before the tombstone or expired value in a slot is dropped, marks the versions that it supersedes as seen.
     fn add_end_to_history(&mut self, now: Instant, slot: u32) {
         let record = self.record(slot, NOT_A_RUMOR, now);
-        if let Some((of, last)) = record.and_then(|record| self.superseded_by(now, &record)) {
-            self.history.add_all(now, of, last);
+        if let Some(end) = record.and_then(|record| self.superseded_by(now, &record)) {
+            self.add_end(now, &end);
         }
     }
 
-    /// Returns the history entry that takes the place of a shared key's tombstone or expired value, if one is needed:
-    /// its sequence, and the last version that it covers.
+    /// Adds an entry from [`superseded_by`](Self::superseded_by) to the history and the log.
+    pub(super) fn add_end(&mut self, now: Instant, end: &Extract<'_>) {
+        let before = self.history.digests();
+        self.history.learn(now, end);
+        self.log_extract(end, before);
+    }
+
+    /// Returns the history entry that takes the place of a shared key's tombstone or expired value, if one is needed.
     pub(super) fn superseded_by(
         &self,
         now: Instant,
         record: &KeyRecord<'_>,
-    ) -> Option<(Sequence, u64)> {
+    ) -> Option<Extract<'static>> {
         // A stamp that is ahead of the clock would cover future writes too.
         if !record.writer.is_shared() || record.stamp > self.clock.reading(now) {
             return None;
@@ -96,11 +106,11 @@ impl Store {
         let previous = record.stamp.saturating_sub(1);
         if record.deleted {
             // The tombstone of a zombie that an expiry has caused must not displace a real removal.
-            (!self.history.has(expiry, previous)).then_some((removal, record.stamp))
+            (!self.history.has(expiry, previous)).then(|| Extract::up_to(removal, record.stamp))
         } else {
             // The version itself is left to its writer's sequence. A node forgets it there if a restored key may have
             // expired only because the wall clock is wrong.
-            (previous > 0).then_some((expiry, previous))
+            (previous > 0).then(|| Extract::up_to(expiry, previous))
         }
     }
 

@@ -170,11 +170,6 @@ impl History {
         self.add(now, writer, version);
     }
 
-    /// Marks all versions up to `last` as seen.
-    pub(crate) fn add_all(&mut self, now: Instant, of: Sequence, last: u64) {
-        self.change(now, of, |seen| seen.learn(Range { first: 1, last }, core::iter::empty()));
-    }
-
     /// Marks a version as unseen, so that this node accepts it again.
     pub(crate) fn remove(&mut self, now: Instant, of: Sequence, version: u64) {
         if self.has(of, version) {
@@ -346,6 +341,11 @@ impl<'a> Extract<'a> {
     /// Encoded size of an extract without gaps, and of each gap.
     const HEAD: usize = 29;
     const RANGE: usize = 16;
+
+    /// Returns an extract with all versions up to `last`.
+    pub(super) fn up_to(of: Sequence, last: u64) -> Self {
+        Self { of, range: Range { first: 1, last }, missing: &[] }
+    }
 
     fn write(of: Sequence, range: Range, missing: &[Range], bytes: &mut Vec<u8>) {
         bytes.push(of.is_shared.into());
@@ -537,7 +537,8 @@ mod tests {
     fn removals_evict_only_earlier_removals() {
         let mut history = history(&[(2, 1)]);
         let removal = Sequence::of_removal;
-        (1..10_000).for_each(|key| history.add_all(NOW, removal(key), version(key as u16)));
+        (1..10_000)
+            .for_each(|key| history.learn(NOW, &Extract::up_to(removal(key), version(key as u16))));
         assert!(history.has(sequence(2), version(1)) && history.len() <= 1 + 125);
         assert!((9_900..10_000).all(|key| history.has(removal(key), 1)));
     }
@@ -548,10 +549,10 @@ mod tests {
         for tag in 0..15 {
             history.add(NOW, writer(tag), 1);
         }
-        history.add_all(NOW, Sequence::of_removal(1), 1);
+        history.learn(NOW, &Extract::up_to(Sequence::of_removal(1), 1));
         let digest = history.digest();
         for key in 1..1_000 {
-            history.add_all(NOW, Sequence::of_expiry(key), version(key as u16));
+            history.learn(NOW, &Extract::up_to(Sequence::of_expiry(key), version(key as u16)));
         }
         assert_eq!((history.len(), history.digest()), (16 + 2, digest));
         assert!([998, 999].iter().all(|&key| history.has(Sequence::of_expiry(key), 1)));

@@ -229,8 +229,8 @@ impl Store {
         // A record without its value has no signature, so it must not enter the history.
         if record.has_value() {
             self.history.add(now, record.writer, record.stamp);
-            if is_expired && let Some((of, last)) = self.superseded_by(now, record) {
-                self.history.add_all(now, of, last);
+            if is_expired && let Some(end) = self.superseded_by(now, record) {
+                self.add_end(now, &end);
             }
         }
         merge

@@ -31,6 +31,7 @@
 //! An owner that receives a greater record for one of its keys writes the key again with a greater counter. If the
 //! forged counter is too large for that, the owner starts a new generation, at most once in ten seconds.
 
+pub(super) mod change_log;
 mod clock;
 mod entry;
 mod expiry;
@@ -53,6 +54,7 @@ mod writers;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use change_log::ChangeLog;
 use clock::Clock;
 pub(crate) use entry::StoredKey;
 use history::History;
@@ -155,6 +157,8 @@ pub(crate) struct Store {
     pub(crate) restore_limit: Option<Limit>,
     /// Whether that export had keys, but no history.
     pub(crate) restore_lacks_history: bool,
+    /// `None` unless the driver keeps a log.
+    change_log: Option<ChangeLog>,
 }
 
 impl Store {
@@ -184,6 +188,7 @@ impl Store {
             is_paused: false,
             restore_limit: None,
             restore_lacks_history: false,
+            change_log: None,
         }
     }
 

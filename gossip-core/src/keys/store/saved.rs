@@ -1,6 +1,6 @@
 //! The export format: a series of length-prefixed entries.
 //!
-//! An export has the history of shared keys, then the keys themselves. A [log of changes](crate::keys::persist) also
+//! An export has the history of shared keys, then the keys themselves. A [log of changes](super::change_log) also
 //! has times.
 
 use alloc::vec::Vec;
@@ -91,11 +91,11 @@ fn append_history(bytes: &mut Vec<u8>, write_extracts: impl FnOnce(&mut Vec<u8>)
     bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());
 }
 
-pub(crate) fn append_extract(bytes: &mut Vec<u8>, extract: &Extract<'_>) {
+pub(super) fn append_extract(bytes: &mut Vec<u8>, extract: &Extract<'_>) {
     append_history(bytes, |bytes| extract.append_to(bytes));
 }
 
-pub(crate) fn append_time(bytes: &mut Vec<u8>, time: Instant) {
+pub(super) fn append_time(bytes: &mut Vec<u8>, time: Instant) {
     bytes.extend(TIME.to_le_bytes());
     bytes.extend(time.as_micros().to_le_bytes());
 }
