@@ -61,10 +61,11 @@ impl State {
 
     /// Returns whether a barrier has passed. It needs a peer if a seed may lead to one, even if no member is listed.
     pub(crate) fn has_passed(&self, barrier: Barrier) -> bool {
-        // Once the node has had a peer, the member list supersedes the saved members and the seeds of joins.
+        // Once the node has had a peer, the member list supersedes the saved members and a search for members.
+        let is_searching = self.has_other_hints() || self.may_find_established_member();
         let may_find_peer = self.seeds.address_lists().any(|seed| self.is_other(seed))
             || self.joins.own_seeds.is_asking()
-            || (!self.readiness.has_had_peer() && self.has_other_seeds());
+            || (!self.readiness.has_had_peer() && is_searching);
         let keys = self.node.keys();
         if may_find_peer { keys.is_confirmed(barrier) } else { keys.has_passed(barrier) }
     }
@@ -76,7 +77,11 @@ impl State {
 
     /// Returns whether any seed or awaited hint may be another node.
     pub(super) fn has_other_seeds(&self) -> bool {
-        self.has_seeds_besides_hints() || self.awaited_hints().chunks(1).any(|it| self.is_other(it))
+        self.has_seeds_besides_hints() || self.has_other_hints()
+    }
+
+    fn has_other_hints(&self) -> bool {
+        self.awaited_hints().chunks(1).any(|it| self.is_other(it))
     }
 
     /// Returns whether any seed, configured or of a join, may be another node.

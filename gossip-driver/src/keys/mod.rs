@@ -368,8 +368,9 @@ impl Keys<'_> {
     /// skipped after a few seconds. It resolves to `false` if the node stops first.
     ///
     /// It needs no peer if every other member has left or been forgotten (by [`forget`](crate::Gossip::forget), or
-    /// after `members.retention`), and no other seed is configured. Otherwise it waits for one. It also waits while the
-    /// disk is full, and while this node has to reject a peer's key because of its own limits. So use a timeout.
+    /// after `members.retention`), and no other seed is configured. Otherwise it waits for one. The members in a
+    /// [snapshot](crate::Builder::snapshot) count as seeds until the node has met a peer. It also waits while the disk
+    /// is full, and while this node has to reject a peer's key because of its own limits. So use a timeout.
     #[doc(alias = "converged")]
     pub fn settled(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.keys_barrier(now));

@@ -48,3 +48,12 @@ fn last_member_needs_a_peer_only_if_it_has_another_seed() {
         assert_eq!(passes(&nodes[last..=last]), last == 0);
     }
 }
+
+#[test]
+fn failed_join_leaves_a_node_a_cluster_by_itself() {
+    let nodes = [start("127.0.0.2:1", |builder| builder)];
+    let join = nodes[0].1.handle.join([SEED]);
+    run(&nodes, LONG);
+    assert!(join.wait_timeout(Duration::ZERO).unwrap()[0].result.is_err());
+    assert!(passes(&nodes));
+}
