@@ -133,8 +133,14 @@ impl Replacement {
             Self { disk, target, temporary: Some(temporary), file, keeps_owner: true };
         if let Some(existing) = existing {
             match inherit(&replacement.file, &existing.metadata()?) {
-                // Only root can give a file to another user, or to a group that this user is not in.
-                Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                // Only root can give a file to another user, or to a group that this user is not in. An id
+                // that a user namespace does not map is invalid.
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        ErrorKind::PermissionDenied | ErrorKind::InvalidInput
+                    ) =>
+                {
                     replacement.keeps_owner = false;
                 }
                 result => result?,
