@@ -130,6 +130,11 @@ impl State {
             Event::Member(MemberEvent::Up { .. }) => {
                 self.warning_filter.on_peer_up();
                 self.seed_probes.reachable.clear();
+                // Until then, a crash would leave files that look like those of a cluster of one.
+                if let Some(writer) = self.snapshot_writer.as_mut().filter(|it| it.lacks_members())
+                {
+                    writer.check_now(now);
+                }
                 // The route to the first peer may differ from the route that the node assumed.
                 let is_local = self.node.local().address().ip().is_loopback();
                 if is_local || self.node.live_peer_count() == 1 {

@@ -79,6 +79,11 @@ impl SnapshotWriter {
         if self.has_failed { self.error.as_deref() } else { None }
     }
 
+    /// Returns whether the file lists no member, although it can be written.
+    pub(crate) fn lacks_members(&self) -> bool {
+        self.written.members.is_empty() && !self.has_failed
+    }
+
     /// Brings the next check forward, unless a write is in progress.
     pub(crate) fn check_now(&mut self, now: Instant) {
         self.deadline = self.deadline.map(|_| now);

@@ -164,3 +164,12 @@ fn writes_continue_after_a_log_subscriber_panics() {
     run(&nodes, Duration::from_secs(3));
     assert_eq!(saved_value(&path, "a").unwrap(), b"1");
 }
+
+#[test]
+fn first_peer_is_saved_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("snapshot");
+    let nodes = [start(SEED, |it| it.snapshot(&path)), start("127.0.0.2:1", |it| it.seeds([SEED]))];
+    run(&nodes, Duration::from_secs(1));
+    assert_eq!(crate::files::Snapshot::load(&path).unwrap().unwrap().members, [nodes[1].0]);
+}
