@@ -162,6 +162,7 @@ fn plaintext_needs_a_known_seed_or_none() {
     run_once(&home, &[&seed(1)]);
     run_once(&home, &[&seed(1), &seed(2)]);
     run_once(&home, &[]);
+    run_once(&home, &["--join", &home.bind]);
     assert_refused(&home, &path, &[&seed(3), "--join", &home.bind], "other seeds");
     assert_refused(&home, &path, &["--discover"], "other seeds");
     assert_accepted(&home, &["--discover", &seed(2)]);

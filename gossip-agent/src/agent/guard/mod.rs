@@ -48,6 +48,8 @@ pub(super) struct Guard {
     current: Record,
     /// What the file holds.
     saved: Option<Record>,
+    /// The seeds that were found to be this agent itself at the start.
+    own_seeds: BTreeSet<String>,
 }
 
 impl Guard {
@@ -66,8 +68,8 @@ impl Guard {
         let saved = Record::read(&file);
         if settings.default_data_dir().is_none() {
             // A given directory is the operator's choice. But it may be a default one, whose record must stay true.
-            let saved = saved.ok().flatten();
-            return Ok(saved.map(|saved| Self::new(file, Some(saved), new)));
+            let Ok(Some(saved)) = saved else { return Ok(None) };
+            return Ok(Some(Self::new(file, Some(saved), new, settings).await));
         }
         let refusal = |reason| GuardError::Refused { directory: directory.clone(), reason };
         let saved = saved.map_err(|error| refusal(format!("cannot read `{FILE}`: {error}")))?;
@@ -81,12 +83,13 @@ impl Guard {
                 return Err(refusal("it was used with other seeds and peers".into()));
             }
         }
-        Ok(Some(Self::new(file, saved, new)))
+        Ok(Some(Self::new(file, saved, new, settings).await))
     }
 
-    fn new(file: PathBuf, saved: Option<Record>, new: Record) -> Self {
+    async fn new(file: PathBuf, saved: Option<Record>, new: Record, settings: &Settings) -> Self {
         let current = saved.clone().unwrap_or_else(|| new.clone());
-        let mut guard = Self { file, current, saved };
+        let own_seeds = seeds::own_seeds(&current, &new, settings).await;
+        let mut guard = Self { file, current, saved, own_seeds };
         guard.replace(new);
         guard
     }
@@ -115,8 +118,8 @@ impl Guard {
     }
 
     fn replace(&mut self, mut new: Record) {
-        // Without seeds, an agent stays in the cluster that the former ones led to.
-        if new.seeds.is_empty() && !new.discover {
+        // Without other seeds, an agent stays in the cluster that the former ones led to.
+        if new.seeds.is_subset(&self.own_seeds) && !new.discover {
             new.seeds = self.current.seeds.clone();
             new.discover = self.current.discover;
         }

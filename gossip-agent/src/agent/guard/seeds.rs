@@ -38,6 +38,16 @@ pub(super) async fn lead_elsewhere(
     (new.discover || !seeds.is_empty()) && !is_unused
 }
 
+/// Returns the new seeds that are this agent itself.
+pub(super) async fn own_seeds(old: &Record, new: &Record, settings: &Settings) -> BTreeSet<String> {
+    // An ordinary restart needs no name server.
+    if old.seeds == new.seeds {
+        return BTreeSet::new();
+    }
+    let others = other_seeds(&new.seeds, &own_addresses(settings).await).await;
+    new.seeds.iter().filter(|name| !others.contains_key(name)).cloned().collect()
+}
+
 /// Resolves seeds, and omits this agent, which may be a seed of any cluster.
 async fn other_seeds<'a>(
     names: &'a BTreeSet<String>,
