@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::http::header::ACCEPT;
 use axum::response::Response;
 use gossip_core::RefusedWrite;
 use tokio::runtime::Handle;
@@ -28,14 +30,19 @@ const STATUS_DELAY: Duration = durability::TIMEOUT.saturating_add(Duration::from
 /// Streams the progress, and ends with the number of all keys once they are safe, as for a single write. Otherwise it
 /// ends with an error, even for invalid JSON. The import continues if the client disconnects.
 ///
-/// Returns 507 if the keys were written but are not safe, unless that takes more than 40 s and the stream has begun.
+/// With `Accept: text/event-stream`, the stream begins at once. Otherwise it waits up to 40 s for the outcome, so that
+/// the status can be 507 if the keys were written but are not safe.
 #[utoipa::path(
     post,
     path = "/v1/kv-import",
     request_body = [SharedKey],
     responses((status = 200, body = ImportProgress, content_type = "text/event-stream"))
 )]
-pub(super) async fn import(State(agent): AgentState, body: Body) -> ApiResult<Response> {
+pub(super) async fn import(
+    State(agent): AgentState,
+    headers: HeaderMap,
+    body: Body,
+) -> ApiResult<Response> {
     let permit = permit(&agent)?;
     let max_len = agent.gossip.read(|node| max_import_len(&node.config().keys));
     let json = to_bytes(body, max_len).await.map_err(|_| {
@@ -59,7 +66,9 @@ pub(super) async fn import(State(agent): AgentState, body: Body) -> ApiResult<Re
         });
         safety
     });
-    if let Ok(Ok(safety)) = timeout(STATUS_DELAY, job).await {
+    let accepted = headers.get(ACCEPT).and_then(|types| types.to_str().ok());
+    let wants_progress = accepted.is_some_and(|types| types.contains("text/event-stream"));
+    if !wants_progress && let Ok(Ok(safety)) = timeout(STATUS_DELAY, job).await {
         safety?;
     }
     Ok(serve(permit, futures_util::stream::poll_fn(move |context| receiver.poll_recv(context))))

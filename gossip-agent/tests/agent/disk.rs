@@ -129,6 +129,8 @@ fn removal_import_and_leave_fail_on_a_full_disk() {
     let mut agent = disk.start_agent();
     let import = r#"[{"key":{"text":"b"},"value":{"text":"1"}}]"#;
     assert_eq!(agent.request("POST", "/v1/kv-import", import).status, 507);
+    let streamed = agent.post_with("/v1/kv-import", "accept: text/event-stream\r\n", import);
+    assert!(streamed.status == 200 && streamed.body.contains(FULL), "{streamed:?}");
     for command in
         [&["kv", "rm", "a"][..], &["kv", "rm", "a"], &["kv", "import", export], &["leave"]]
     {

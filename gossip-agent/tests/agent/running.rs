@@ -191,6 +191,10 @@ impl Agent {
         request(UnixStream::connect(self.socket()).unwrap(), method, path, "", body)
     }
 
+    pub(crate) fn post_with(&self, path: &str, headers: &str, body: &str) -> Answer {
+        request(UnixStream::connect(self.socket()).unwrap(), "POST", path, headers, body)
+    }
+
     pub(crate) fn get(&self, path: &str) -> Value {
         let answer = self.request("GET", path, "");
         assert_eq!(answer.status, 200, "{answer:?}");
