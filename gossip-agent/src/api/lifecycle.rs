@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use gossip_core::Status;
 use gossip_tokio::{Node, Report};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -61,7 +62,7 @@ pub(super) async fn reload(State(agent): AgentState) -> ApiResult<Json<Reloaded>
 pub(super) async fn leave(State(agent): AgentState) -> ApiResult<StatusCode> {
     agent.leave().await;
     let keys = agent.gossip.keys();
-    if agent.gossip.read(|node| node.keys().is_handed_over() || !has_shared_records(node)) {
+    if agent.gossip.read(|node| node.keys().is_handed_over() || !has_keys_to_lose(node)) {
         return Ok(StatusCode::NO_CONTENT);
     }
     let reason = match keys.flush().await {
@@ -75,7 +76,10 @@ pub(super) async fn leave(State(agent): AgentState) -> ApiResult<StatusCode> {
     Err(ApiError::new(StatusCode::INSUFFICIENT_STORAGE, text))
 }
 
-/// Returns whether a node has shared keys, or removals of them.
-fn has_shared_records(node: &Node) -> bool {
-    node.keys().shared_fingerprint() != 0
+/// Returns whether a node has shared keys, or removals of keys that a remaining member may still have.
+fn has_keys_to_lose(node: &Node) -> bool {
+    let own = node.local().id();
+    let has_peers = node.members().any(|it| it.id() != own && it.status() != Status::Left);
+    let keys = node.keys();
+    keys.iter().any(|it| it.owner.is_none()) || (has_peers && keys.shared_fingerprint() != 0)
 }

@@ -112,6 +112,15 @@ fn ephemeral_agent_acknowledges_what_a_peer_has_and_reports_a_loss_at_leave() {
 }
 
 #[test]
+fn lone_ephemeral_agent_loses_nothing_by_a_removal() {
+    let mut agent = Agent::start("anna", &[]);
+    for command in [&["kv", "set", "a", "1"][..], &["kv", "rm", "a"], &["leave"]] {
+        assert_eq!(agent.run(command).0, 0, "{command:?}");
+    }
+    agent.wait();
+}
+
+#[test]
 fn data_directory_of_another_cluster_fails_the_start_and_stays() {
     let data = tempfile::tempdir().unwrap();
     let mut agent = start(data.path());
