@@ -23,6 +23,11 @@ pub(crate) enum AgentError {
     Tls(#[from] TlsError),
     #[error("invalid `{setting}`")]
     Refused { setting: &'static str, source: gossip_tokio::Error },
+    #[error(
+        "the configured tags and the saved ones in {} exceed {limit} bytes together: remove some from either",
+        file.display()
+    )]
+    SavedTags { file: PathBuf, limit: usize },
     #[error(transparent)]
     Node(#[from] gossip_tokio::Error),
     #[error("cannot use the data directory {}", path.display())]
@@ -64,6 +69,7 @@ impl AgentError {
             Self::Settings(_)
             | Self::Tls(_)
             | Self::Refused { .. }
+            | Self::SavedTags { .. }
             | Self::Keyring(_)
             | Self::Guard(GuardError::Refused { .. })
             | Self::Node(gossip_tokio::Error::KeysFile(KeysFileError::OtherCluster { .. }))

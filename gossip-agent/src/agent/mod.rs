@@ -121,7 +121,7 @@ async fn serve(
         Some(address) => Some(listeners::open_dns(address, &settings.cluster).await?),
         None => None,
     };
-    let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
+    let lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
     let (keyring, ring) = Keyring::open(&settings, settings.data_dir.as_deref())?;
     let mut guard = Guard::open(&settings, certificates.as_ref(), &keyring, &ring).await?;
     let changes = settings.saved_tags()?;
@@ -189,7 +189,7 @@ async fn serve(
     let options = options.clone();
     let reloader =
         Reloader { agent, options, settings, level, handlers, health, certificates, guard };
-    let result = until_stopped(reloader).await;
+    let result = until_stopped(reloader, lock).await;
     servers.join_all().await;
     result
 }
@@ -234,7 +234,7 @@ fn lock_data_dir(path: &Path) -> Result<Vec<File>, AgentError> {
 }
 
 /// Waits until the node has stopped. The first signal starts a graceful leave, and the second stops it immediately.
-async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
+async fn until_stopped(mut reloader: Reloader, lock: Option<Vec<File>>) -> Result<(), AgentError> {
     let agent = Arc::clone(&reloader.agent);
     let mut stop_signals = Signals::new(&[Signal::TERM, Signal::INT])?;
     let mut hang_up = Signals::new(&[Signal::HUP])?;
@@ -278,6 +278,8 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     }
     drop(reloads);
     agent.gossip.shutdown().await;
+    // `gossip leave` has returned, so the next agent may start while the handlers finish.
+    drop(lock);
     reloader.handlers.finish(&mut stop_signals).await;
     if agent.is_stopping() {
         return Ok(());

@@ -52,8 +52,12 @@ pub(super) async fn start(
 /// Returns the tags that need no health check. The others count towards the limit as well.
 fn first_tags(settings: &Settings, tags: &BTreeMap<String, String>) -> Result<Tags, AgentError> {
     let limit = settings.config().max_meta();
-    if Tags::from_iter(tags).to_meta().len() > limit {
-        return Err(attribute_to_setting(settings, ConfigError::Meta { limit }.into()));
+    let fit = |tags| Tags::from_iter(tags).to_meta().len() <= limit;
+    if !fit(tags) {
+        return Err(match settings.tags_file.clone() {
+            Some(file) if fit(&settings.tags) => AgentError::SavedTags { file, limit },
+            _ => attribute_to_setting(settings, ConfigError::Meta { limit }.into()),
+        });
     }
     Ok(tags.iter().filter(|(key, _)| !settings.health.probes.contains_key(*key)).collect())
 }
@@ -81,8 +85,9 @@ pub(super) async fn check(
         Some(_) => |options| Box::pin(async { Ok(options.prepare_streams().await?.handle) }),
         None => |options| Box::pin(async { Ok(options.prepare().await?.handle) }),
     };
+    let tags = first_tags(settings, tags)?;
     let prepare_at = |address: &str| {
-        let builder = Builder::new(address, prepare).tags(tags);
+        let builder = Builder::new(address, prepare).tags(tags.iter());
         configure(builder, settings, ring).seeds(&settings.join).start()
     };
     let result = match prepare_at(&settings.bind).await {

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::running::{Agent, cluster, gossip, host, outcome, write_settings};
+use crate::running::{Agent, cluster, gossip, host, outcome, wait_for, write_settings};
 
 /// A home directory, and the address of the agent that runs there.
 pub(crate) struct Home {
@@ -155,4 +155,30 @@ fn reload_keeps_the_directory() {
         );
         assert_eq!(agent.get("/v1/tags")["zone"], "b");
     }
+}
+
+#[test]
+fn next_agent_starts_while_a_handler_of_the_last_one_runs() {
+    let home = Home::new();
+    let handler = "member-up=touch begun; until [ -e done ]; do sleep 0.05; done";
+    let mut first = home.start(&["--handler", handler]);
+    let _peer = Agent::start("peer", &["--join", &first.address()]);
+    wait_for("the handler", || home.dir.path().join("begun").exists().then_some(()));
+    assert_eq!(first.run(&["leave"]).0, 0);
+    let second = Agent::spawn(Rc::clone(&home.dir), "second", &mut home.command(&[]));
+    assert_eq!(second.run(&["info"]).0, 0);
+    fs::write(home.dir.path().join("done"), "").unwrap();
+    first.wait();
+}
+
+#[test]
+fn saved_tags_that_exceed_the_limit_are_named() {
+    let home = Home::new();
+    let agent = home.start(&[]);
+    assert_eq!(agent.run(&["tags", &format!("saved={}", "x".repeat(400))]).0, 0);
+    let file = data_dir(&agent).join("tags.json");
+    stop(agent);
+    let tag = format!("--tag=configured={}", "x".repeat(150));
+    let (status, text) = outcome(&mut home.command(&[&tag, "--check"]));
+    assert!(status == 2 && text.contains(file.to_str().unwrap()), "{text}");
 }
