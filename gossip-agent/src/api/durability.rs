@@ -25,7 +25,7 @@ pub(super) async fn until_safe(agent: &Agent) -> ApiResult<()> {
         Ok(true) => return Ok(()),
         Ok(false) => "the agent has stopped".into(),
         Err(_) if agent.gossip.read(|node| node.keys().is_refusing()) => {
-            "this agent is ephemeral, and cannot finish its join while the cluster's keys exceed its limits".into()
+            "this agent is ephemeral, the cluster's keys exceed its limits, and no peer has confirmed the change".into()
         }
         Err(_) => format!(
             "this agent is ephemeral, and no peer has confirmed the change within {TIMEOUT:?} (it needs one while \

@@ -425,7 +425,7 @@ impl<A: Address> Node<A> {
     ///
     /// Once [`Keys::has_passed`] returns `true` for the barrier, that peer has the shared keys that this node wrote
     /// before the call, or newer values. Unlike [`keys_barrier`](Self::keys_barrier), this fetches nothing, so neither
-    /// an unreachable peer nor this node's limits delay it.
+    /// an unreachable peer nor this node's limits delay it. It does wait until this node has finished its join.
     pub fn push_barrier(&mut self, now: Instant) -> Barrier {
         self.command_keys(now, |keys, base| keys.push_barrier(base)).unwrap_or_default()
     }

@@ -385,8 +385,8 @@ impl Keys<'_> {
 
     /// Waits until one peer has all changes of shared keys so far, or until the node stops, which gives `false`.
     ///
-    /// Unlike [`settled`](Self::settled), this waits for no further peer, no peer's keys and no disk. It needs no peer
-    /// in the same cases. Otherwise it waits for one, so use a timeout.
+    /// Unlike [`settled`](Self::settled), this waits for no further peer, no disk and, once this node has joined, no
+    /// peer's keys. It needs no peer in the same cases. Otherwise it waits for one, so use a timeout.
     pub fn replicated(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.push_barrier(now));
         self.0

@@ -234,9 +234,7 @@ impl ReplicatedKeys {
     /// Handles the timeouts of the history fetch, the push and the round, and starts a scheduled round.
     pub(crate) fn on_sync_timeout<A: Address>(&mut self, base: &mut Membership<A>) {
         self.sync.history.on_timeout(&mut base.cx());
-        if self.sync.pusher.due.is_some_and(|due| due <= base.state.now) {
-            self.on_push_timeout(base);
-        }
+        self.on_push_timeout(base);
         if self.sync.due.is_none_or(|due| due > base.state.now) {
             return;
         }
@@ -264,10 +262,9 @@ impl ReplicatedKeys {
     fn on_push_timeout<A: Address>(&mut self, base: &mut Membership<A>) {
         let is_transferring = base.state.transport.requests.is_syncing(Set::Keys);
         let sync = &mut *self.sync;
-        if let Some(round) = &mut sync.pusher.round {
-            round.on_timeout(&mut self.store.cx(base), &mut sync.rng, None, is_transferring);
+        if sync.pusher.on_timeout(&mut self.store.cx(base), &mut sync.rng, is_transferring) {
+            self.advance_push(base);
         }
-        self.advance_push(base);
     }
 
     fn advance<A: Address>(&mut self, base: &mut Membership<A>, direction: Direction) {

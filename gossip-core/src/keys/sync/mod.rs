@@ -363,7 +363,7 @@ impl Synchronizer {
 impl Timer for Synchronizer {
     fn next_timeout(&self) -> Option<Instant> {
         let search = self.state.search().and_then(|search| search.retry_at);
-        time::earliest([self.due, self.pusher.due, self.history.next_timeout(), search])
+        time::earliest([self.due, self.pusher.next_timeout(), self.history.next_timeout(), search])
     }
 }
 

@@ -83,9 +83,9 @@ pub(super) struct Round {
     differing: Peers,
     pinged_at: Instant,
     /// The longest RTT of this round's pings.
-    rtt: Duration,
+    pub(super) rtt: Duration,
     /// Number of pings without an answer.
-    unanswered: usize,
+    pub(super) unanswered: usize,
     pub(super) sweep: Option<Sweep>,
     /// Number of timeouts since the last progress.
     pub(super) timeouts: u8,
@@ -134,6 +134,11 @@ impl Round {
             downloaders: Peers::new(),
             was_full: false,
         }
+    }
+
+    /// Makes the round skip exactly these peers.
+    pub(super) fn skip(&mut self, peers: &[NodeId]) {
+        self.penalties = peers.repeat(PEER_PENALTIES);
     }
 
     /// Returns the nonce of this round's pings to a peer. Pings on a stream have its complement.

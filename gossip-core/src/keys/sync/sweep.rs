@@ -188,6 +188,22 @@ impl Sweep {
         }
     }
 
+    /// Requests the keys whose values the peer may have had to download, because it does not report the end of that.
+    /// Returns whether there are any.
+    pub(super) fn request_large_keys<A>(&self, cx: &mut StoreContext<'_, A>) -> bool {
+        let is_large = |short: &ShortId| {
+            let mut stored = cx.store.records.all_by_short(*short);
+            stored.any(|key| key.value().len() > cx.config.datagram_budget / 2)
+        };
+        let items: ShortIds =
+            small_vec::collect(self.keys.iter().map(|key| key.short).filter(is_large));
+        if items.is_empty() {
+            return false;
+        }
+        cx.send(self.with, RumorDraft::Want { set: Set::Keys, items, padded: false });
+        true
+    }
+
     /// Asks the peer whether it is fetching a key that it lacks, as if it were a [gateway](super::import).
     pub(super) fn poll_peer<A: Address>(&self, cx: &mut StoreContext<'_, A>) {
         let key = self.keys.iter().find(|key| key.to_push.is_some()).map(|key| key.short);
@@ -292,7 +308,10 @@ impl Sweep {
         if is_answer && !record.has_value() {
             key.offered.get_or_insert(version(record));
         }
-        let is_exchanged = if store.knows(writer_id, record) {
+        let is_exchanged = if self.is_one_way {
+            // The peer's version may be one that this node refuses, or has yet to download.
+            from == Some(self.with) && Some(version(record)) >= key.to_push
+        } else if store.knows(writer_id, record) {
             is_answer || key.offered.is_some_and(|offered| version(record) >= offered)
         } else {
             is_answer && (store.has_expired(record) || store.has_seen(record))

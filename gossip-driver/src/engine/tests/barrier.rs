@@ -57,3 +57,15 @@ fn failed_join_leaves_a_node_a_cluster_by_itself() {
     assert!(join.wait_timeout(Duration::ZERO).unwrap()[0].result.is_err());
     assert!(passes(&nodes));
 }
+
+#[test]
+fn replicated_needs_one_peer_unless_the_node_is_a_cluster_by_itself() {
+    for (size, running, is_replicated) in [(1, 1, true), (2, 1, false), (3, 2, true)] {
+        let nodes = cluster(size, &Config::lan());
+        let keys = nodes[0].1.handle.keys();
+        keys.set(Scope::Shared, "order", "paid").unwrap();
+        let replicated = keys.replicated();
+        run(&nodes[..running], 2 * STEP);
+        assert_eq!(replicated.wait_timeout(Duration::ZERO).is_some(), is_replicated, "{size}");
+    }
+}

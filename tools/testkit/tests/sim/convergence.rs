@@ -152,6 +152,17 @@ fn push_barrier_waits_for_one_peer_beside_a_crashed_one_and_a_waiting_barrier() 
 }
 
 #[test]
+fn push_of_a_large_value_needs_no_retransmission_timeout() {
+    let mut sim = cluster(1, 2, &Config::lan());
+    for len in [2_000, 100_000] {
+        set(&mut sim, 0, "a", &vec![7; len]);
+        let barrier = sim.command(0, |node, now| node.push_barrier(now));
+        assert!(sim.run_until(ms(100), |sim| sim.node(0).keys().has_passed(barrier)).is_some());
+        assert_eq!(sim.node(1).keys().get_shared(b"a").unwrap().value.len(), len);
+    }
+}
+
+#[test]
 fn push_barrier_resumes_when_a_peer_returns() {
     let mut sim = cluster(1, 2, &Config::lan());
     sim.crash(1);

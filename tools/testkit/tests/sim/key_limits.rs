@@ -147,6 +147,11 @@ fn refusing_member_pushes_its_writes() {
     for case in CASES {
         let mut sim = case.cluster(LAST);
         set(&mut sim, LAST, Scope::Shared, "own", b"old");
+        // The writer replaces these keys, some with values that this member refuses.
+        for key in 0..case.keys.min(10) {
+            set(&mut sim, LAST, Scope::Shared, &(case.keys - 1 - key).to_string(), b"old");
+        }
+        sim.run_for(SECOND);
         case.exceed(&mut sim);
         sim.command(LAST, |node, now| node.remove_key(now, Scope::Shared, b"own")).unwrap();
         let barrier = sim.command(LAST, |node, now| node.push_barrier(now));
@@ -154,6 +159,39 @@ fn refusing_member_pushes_its_writes() {
         assert!(took.is_some() && sim.node(LAST).keys().is_refusing(), "{}", case.setting);
         assert!((0..LAST).any(|peer| sim.node(peer).keys().get_shared(b"own").is_none()));
     }
+}
+
+#[test]
+fn pushes_avoid_a_refusing_peer() {
+    for case in CASES {
+        let mut sim = case.cluster(2);
+        case.exceed(&mut sim);
+        let mut slow = 0;
+        for count in 0..30_u8 {
+            set(&mut sim, 0, Scope::Shared, "counter", &[count]);
+            let barrier = sim.command(0, |node, now| node.push_barrier(now));
+            let took = sim.run_until(30 * SECOND, |sim| sim.node(0).keys().has_passed(barrier));
+            slow += usize::from(took.unwrap() > SECOND);
+        }
+        assert!(slow <= NODES - 2, "{}: {slow} slow pushes", case.setting);
+    }
+}
+
+#[test]
+fn push_that_all_peers_refuse_backs_off_and_passes_once_the_keys_fit() {
+    let shared = CASES.into_iter().find(|case| case.scope == Scope::Shared).unwrap();
+    // The peers have room for the tombstones of these.
+    let case = Case { keys: 600, ..shared };
+    let mut sim = case.cluster(1);
+    case.exceed(&mut sim);
+    let barrier = sim.command(WRITER, |node, now| node.push_barrier(now));
+    let has_passed = |sim: &Sim| sim.node(WRITER).keys().has_passed(barrier);
+    let mut rate =
+        || rates(&mut sim, |sim| assert_eq!(sim.run_until(60 * SECOND, has_passed), None));
+    let [first, _, _, later] = [(); 4].map(|()| rate()[WRITER]);
+    assert!(later < first, "from {first} to {later} B/s");
+    case.remove_all_but(&mut sim, case.keys / 2);
+    assert!(sim.run_until(60 * SECOND, has_passed).is_some());
 }
 
 #[test]
