@@ -53,7 +53,11 @@ impl Store {
         let name = self.key_name(slot);
         self.add_value_to_history(now, slot);
         self.add_end_to_history(now, slot);
-        if let (None, Some(log)) = (name.0, &mut self.change_log) {
+        let stored = self.records.slot(slot);
+        if name.0.is_some() && stored.is_set() {
+            let writer = self.writers.get(stored.writer()).key_writer;
+            self.expired.add(now, stored.short(), writer, stored.stamp);
+        } else if let (None, Some(log)) = (name.0, &mut self.change_log) {
             log.add_time(now);
         }
         Some((name, self.remove(slot).is_some()))

@@ -92,6 +92,10 @@ impl Store {
                 Ordering::Less => {}
             }
         }
+        if self.is_before_expired(now, writer_id, record) {
+            self.history.add(now, record.writer, record.stamp);
+            return KeyMerge::Refused(Refusal::Expired);
+        }
         if self.is_zombie(slot, record) {
             return self.merge_zombie(now, slot, writer_id, record);
         }
@@ -130,6 +134,19 @@ impl Store {
             let extra_ttl = record.extra_ttl.max(known_extra);
             self.set_expiry(now, slot, &KeyRecord { age, extra_ttl, ..*record });
         }
+    }
+
+    /// Returns whether a record has a value of a node-owned key that a later value, now expired, had replaced.
+    fn is_before_expired(&self, now: Instant, writer_id: WriterId, record: &KeyRecord<'_>) -> bool {
+        // A record without its value has no signature, so it must not enter the history.
+        let is_candidate = !record.writer.is_shared() && !record.deleted && record.has_value();
+        is_candidate
+            && self.expired.supersedes(
+                now,
+                self.short(writer_id, record.key),
+                record.writer,
+                record.stamp,
+            )
     }
 
     /// Returns whether this node has seen a version and does not hold it.
@@ -231,6 +248,9 @@ impl Store {
             self.history.add(now, record.writer, record.stamp);
             if is_expired && let Some(end) = self.superseded_by(now, record) {
                 self.add_end(now, &end);
+            } else if is_expired && !record.writer.is_shared() && !record.deleted {
+                let short = self.short(writer_id, record.key);
+                self.expired.add(now, short, record.writer, record.stamp);
             }
         }
         merge

@@ -34,6 +34,7 @@
 pub(super) mod change_log;
 mod clock;
 mod entry;
+mod expired;
 mod expiry;
 pub(crate) mod history;
 mod index;
@@ -57,6 +58,7 @@ use core::time::Duration;
 use change_log::ChangeLog;
 use clock::Clock;
 pub(crate) use entry::StoredKey;
+use expired::ExpiredKeys;
 use history::History;
 use index::Index;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
@@ -124,6 +126,7 @@ pub(crate) struct Store {
     index: Index,
     writers: Writers,
     pub(crate) history: History,
+    expired: ExpiredKeys,
     /// The expiry timers of keys with a TTL, by slot.
     expiring: Deadlines<u32, Timing>,
     /// The expiry timers of tombstones, by slot.
@@ -170,6 +173,7 @@ impl Store {
             index: Index::default(),
             writers: Writers::new(secret),
             history: History::new(cluster, keys.max as usize),
+            expired: ExpiredKeys::new(secret, (keys.max as usize).div_ceil(8)),
             expiring: Deadlines::new(secret),
             tombstones: Deadlines::new(secret),
             clock: Clock::default(),

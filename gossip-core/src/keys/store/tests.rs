@@ -531,6 +531,30 @@ fn record_that_arrives_expired_supersedes_earlier_writes() {
 }
 
 #[test]
+fn expiry_of_a_node_owned_key_supersedes_earlier_writes_for_a_while() {
+    let owner = NodeId::from_u128(1);
+    let writer = KeyWriter::Owner { short: CLUSTER.short(&owner), generation_tag: 1 };
+    let write = |stamp| KeyRecord { writer, ..remote_write(1, stamp) };
+    let merge = |store: &mut Store, seconds, record: KeyRecord<'_>| {
+        store.merge(NOW + Duration::from_secs(seconds), WriterId::Owner(owner), &record)
+    };
+    for age in [0, 1_000] {
+        let mut store = store(&Config::lan());
+        merge(&mut store, 0, KeyRecord { age, ttl: Some(1_000), ..write(20) });
+        store.expire(NOW + Duration::from_secs(1));
+        for _ in 0..2 {
+            assert_eq!(merge(&mut store, 2, write(18)), KeyMerge::Refused(Refusal::Expired));
+        }
+        assert!(matches!(merge(&mut store.clone(), 2, write(21)), KeyMerge::Changed(_)));
+        assert_eq!(merge(&mut store, 61, write(18)), KeyMerge::Zombie);
+        assert!(
+            matches!(merge(&mut store, 61, write(19)), KeyMerge::Changed(_)),
+            "20 may be forged"
+        );
+    }
+}
+
+#[test]
 fn key_that_a_wrong_clock_has_expired_is_accepted_again() {
     let mut store = store(&Config::lan());
     let saved = remote_write(1, 20);
