@@ -82,7 +82,10 @@ impl Restore<'_> {
     /// Restores the keys regardless of the file's age, because peers know which keys were removed since.
     fn merge(&mut self, file: &KeysFile) -> Result<LogEnd, KeysFileError> {
         let id = self.node.local().id();
-        let Some(saved) = file.load()? else { return Ok(LogEnd::Intact) };
+        let Some(saved) = file.load()? else {
+            trace::keys_restored(id, 0);
+            return Ok(LogEnd::Intact);
+        };
         let away = saved.age(self.clock.wall()).unwrap_or_default();
         let restored = self.node.restore_shared_keys(self.clock.now(), &saved.bytes, away);
         trace::keys_restored(id, restored.map_err(|_| file.damaged())?);
