@@ -190,12 +190,22 @@ impl Run {
         hosts.filter(|host| self.net.hosts[*host].up && !self.leavers.contains(host)).collect()
     }
 
+    /// The liar can pose as an older process with a node's id. A node with a fixed id must then stop, as a clone does.
+    fn restart_if_it_yielded_to_the_liar(&mut self, host: usize) {
+        let winner = self.net.hosts[host].driven.node.conflict_winner();
+        if winner.is_some_and(|address| LIARS.contains(address)) {
+            self.net.restart(host, host as u32);
+            self.join_host(host);
+        }
+    }
+
     fn await_convergence(&mut self) -> Outcome {
         const STEP: Duration = Duration::from_secs(1);
         self.net.tapped = None;
         let running = self.running();
         let begin = self.net.now;
         loop {
+            running.iter().for_each(|host| self.restart_if_it_yielded_to_the_liar(*host));
             let stopped = |host: &&usize| self.net.hosts[**host].driven.node.is_stopped();
             if let Some(host) = running.iter().find(stopped) {
                 return Outcome::Silence(*host);
