@@ -165,6 +165,16 @@ impl Downloads {
         value
     }
 
+    /// Discards the bytes of a version that the store has overtaken. Otherwise each request would be for the rest of
+    /// it, which its source retains as long as it is requested, and never for a later version.
+    pub(super) fn on_obsolete_piece(&mut self, piece: &Piece<'_>) {
+        if let Some(index) = self.position(piece.at.of)
+            && self.wanted[index].begun_version() == Some(piece.version)
+        {
+            self.wanted[index].clear();
+        }
+    }
+
     /// Handles the end of a reply on a stream.
     pub(crate) fn on_reply<A: Address>(
         &mut self,

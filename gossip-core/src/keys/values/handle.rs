@@ -83,7 +83,7 @@ impl ReplicatedKeys {
             self.store.records.all_by_short(at.of).find(|stored| stored.key() == record.key);
         if let Some(stored) = stored {
             if stored.stamp > record.stamp || piece.version == stored.version().to_le_bytes() {
-                return;
+                return self.downloads.on_obsolete_piece(piece);
             }
             if stored.stamp == record.stamp && piece.bytes.is_empty() {
                 // Only the values can order these two records.

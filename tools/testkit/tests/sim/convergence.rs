@@ -163,6 +163,22 @@ fn push_of_a_large_value_needs_no_retransmission_timeout() {
 }
 
 #[test]
+fn download_that_a_local_write_has_overtaken_does_not_block_a_later_version() {
+    // Some of these delays put the local write between two parts of the download.
+    for delay in 0..20 {
+        let mut sim = cluster(1, 2, &Config::lan());
+        set(&mut sim, 1, "a", &vec![1; 200_000]);
+        sim.run_for(ms(delay));
+        set(&mut sim, 0, "a", b"second");
+        sim.run_for(ms(1));
+        set(&mut sim, 1, "a", &vec![3; 200_000]);
+        let agree =
+            |sim: &Sim| sim.node(0).keys().fingerprint() == sim.node(1).keys().fingerprint();
+        assert!(sim.run_until(ms(60_000), agree).is_some(), "after {delay} ms");
+    }
+}
+
+#[test]
 fn push_barrier_resumes_when_a_peer_returns() {
     let mut sim = cluster(1, 2, &Config::lan());
     sim.crash(1);
