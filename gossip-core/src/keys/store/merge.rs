@@ -93,7 +93,7 @@ impl Store {
             }
         }
         if self.is_before_expired(now, writer_id, record) {
-            self.history.add(now, record.writer, record.stamp);
+            // It does not count as seen, or a forged expiry would turn the owner's writes into zombies.
             return KeyMerge::Refused(Refusal::Expired);
         }
         if self.is_zombie(slot, record) {
@@ -137,9 +137,13 @@ impl Store {
     }
 
     /// Returns whether a record has a value of a node-owned key that a later value, now expired, had replaced.
-    fn is_before_expired(&self, now: Instant, writer_id: WriterId, record: &KeyRecord<'_>) -> bool {
-        // A record without its value has no signature, so it must not enter the history.
-        let is_candidate = !record.writer.is_shared() && !record.deleted && record.has_value();
+    pub(crate) fn is_before_expired(
+        &self,
+        now: Instant,
+        writer_id: WriterId,
+        record: &KeyRecord<'_>,
+    ) -> bool {
+        let is_candidate = !record.writer.is_shared() && !record.deleted;
         is_candidate
             && self.expired.supersedes(
                 now,

@@ -546,9 +546,8 @@ fn expiry_of_a_node_owned_key_supersedes_earlier_writes_for_a_while() {
             assert_eq!(merge(&mut store, 2, write(18)), KeyMerge::Refused(Refusal::Expired));
         }
         assert!(matches!(merge(&mut store.clone(), 2, write(21)), KeyMerge::Changed(_)));
-        assert_eq!(merge(&mut store, 61, write(18)), KeyMerge::Zombie);
         assert!(
-            matches!(merge(&mut store, 61, write(19)), KeyMerge::Changed(_)),
+            matches!(merge(&mut store, 61, write(18)), KeyMerge::Changed(_)),
             "20 may be forged"
         );
     }

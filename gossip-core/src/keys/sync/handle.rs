@@ -196,10 +196,11 @@ impl ReplicatedKeys {
         let is_assembled =
             record.has_value() && record.value.len() > base.state.config.datagram_budget;
         let via = if is_assembled { Via::Reply } else { source.via };
+        let now = base.state.now;
         for direction in Direction::BOTH {
             if let Some(round) = self.sync.round_mut(direction)
                 && let Some(sweep) = &mut round.sweep
-                && sweep.on_record(&self.store, writer_id, record, source.member, via)
+                && sweep.on_record(now, &self.store, writer_id, record, source.member, via)
             {
                 self.on_sweep_progress(base, direction);
             }

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::round::{Round, RoundEvent};
+use super::sweep::StallCause;
 use crate::keys::context::StoreContext;
 use crate::membership::gateway::Gateway;
 use crate::util::rng::Rng;
@@ -64,7 +65,10 @@ impl Pusher {
                 self.skipped.clear();
                 round.skip(&[]);
             }
-            self.skipped.extend(round.on_timeout(cx, rng, None, is_transferring));
+            let is_downloading =
+                round.sweep.as_ref().is_some_and(|it| it.stall_cause == StallCause::Downloading);
+            let failed = round.on_timeout(cx, rng, None, is_transferring);
+            self.skipped.extend(failed.filter(|_| !is_downloading));
             round.skip(&self.skipped);
             return true;
         }

@@ -289,6 +289,7 @@ impl Sweep {
     /// Handles a record from any member, after the store has merged it. Returns whether it completes a key.
     pub(super) fn on_record(
         &mut self,
+        now: Instant,
         store: &Store,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
@@ -310,11 +311,16 @@ impl Sweep {
         }
         let is_exchanged = if self.is_one_way {
             // The peer's version may be one that this node refuses, or has yet to download.
-            from == Some(self.with) && Some(version(record)) >= key.to_push
+            let is_other_key = store.find(writer_id, record.key).is_none()
+                && store.records.count_by_short(short) > 0;
+            !is_other_key && from == Some(self.with) && Some(version(record)) >= key.to_push
         } else if store.knows(writer_id, record) {
             is_answer || key.offered.is_some_and(|offered| version(record) >= offered)
         } else {
-            is_answer && (store.has_expired(record) || store.has_seen(record))
+            is_answer
+                && (store.has_expired(record)
+                    || store.has_seen(record)
+                    || store.is_before_expired(now, writer_id, record))
         };
         let is_done = is_exchanged && store.records.count_by_short(short) <= 1;
         if is_done {

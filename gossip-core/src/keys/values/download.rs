@@ -169,7 +169,7 @@ impl Downloads {
     /// it, which its source retains as long as it is requested, and never for a later version.
     pub(super) fn on_obsolete_piece(&mut self, piece: &Piece<'_>) {
         if let Some(index) = self.position(piece.at.of)
-            && self.wanted[index].begun_version() == Some(piece.version)
+            && self.wanted[index].has_begun(piece)
         {
             self.wanted[index].clear();
         }

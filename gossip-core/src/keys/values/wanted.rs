@@ -80,6 +80,11 @@ impl Wanted {
         Some(self.identity?.version)
     }
 
+    /// Returns whether the received bytes belong to the same version as a piece.
+    pub(super) fn has_begun(&self, piece: &Piece<'_>) -> bool {
+        self.identity == Some(Identity::of(piece))
+    }
+
     /// Returns whether switching sources could discard the received bytes: only this source is known to retain them
     /// after a rewrite.
     pub(super) fn is_pinned(&self) -> bool {

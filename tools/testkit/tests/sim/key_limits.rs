@@ -144,10 +144,11 @@ fn refusing_member_warns_once_and_is_not_caught_up() {
 
 #[test]
 fn refusing_member_pushes_its_writes() {
-    for case in CASES {
+    let frame = CASES.into_iter().find(|case| case.setting == "requests.max_frame").unwrap();
+    for case in CASES.into_iter().chain([Case { scope: Scope::Shared, ..frame }]) {
         let mut sim = case.cluster(LAST);
         set(&mut sim, LAST, Scope::Shared, "own", b"old");
-        // The writer replaces these keys, some with values that this member refuses.
+        // In the last case, the writer replaces these keys with values that this member refuses.
         for key in 0..case.keys.min(10) {
             set(&mut sim, LAST, Scope::Shared, &(case.keys - 1 - key).to_string(), b"old");
         }
