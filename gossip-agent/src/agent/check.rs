@@ -45,9 +45,10 @@ pub(crate) async fn check(mut settings: Settings) -> Result<(), AgentError> {
         changes => changes?,
     };
     let warnings = settings.warnings(&changes);
+    let tags = changes.apply(&settings.tags);
+    node::check(&settings, &tags, &ring).await?;
     // The table shows the tags that the agent would start with.
-    settings.tags = changes.apply(&settings.tags);
-    node::check(&settings, &settings.tags, &ring).await?;
+    settings.tags = tags;
     if let Some(address) = &settings.http {
         listeners::check_http(address).await?;
     }
