@@ -24,7 +24,7 @@ pub(crate) enum AgentError {
     #[error("invalid `{setting}`")]
     Refused { setting: &'static str, source: gossip_tokio::Error },
     #[error(
-        "the configured tags and the saved ones in {} exceed {limit} bytes together: remove some from either",
+        "invalid `tags`: together with the saved ones in {}, they exceed {limit} bytes",
         file.display()
     )]
     SavedTags { file: PathBuf, limit: usize },
