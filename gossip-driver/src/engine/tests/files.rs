@@ -107,15 +107,18 @@ fn dropping_the_last_handle_flushes_without_the_driver() {
     assert_eq!(saved_value(&path, "a").unwrap(), b"1");
 }
 
+/// Starts a node with the file `keys` in a folder, removes that folder, and sets the key `a`.
+fn with_unsaved_key(folder: &Path) -> (SocketAddr, Prepared) {
+    let node = start(SEED, |builder| builder.keys_file(folder.join("keys")));
+    fs::remove_dir_all(folder).unwrap();
+    node.1.handle.keys().set(Scope::Shared, "a", "1").unwrap();
+    node
+}
+
 #[test]
 fn stopped_node_leaves_the_file_to_its_successor() {
-    let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("data");
-    fs::create_dir(&folder).unwrap();
-    let (_, Prepared { handle, guard, .. }) =
-        start(SEED, |builder| builder.keys_file(folder.join("keys")));
-    fs::remove_dir_all(&folder).unwrap();
-    handle.keys().set(Scope::Shared, "a", "1").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let (_, Prepared { handle, guard, .. }) = with_unsaved_key(folder.path());
     drop(guard);
     fs::create_dir(&folder).unwrap();
     handle.engine().clock().advance(Duration::from_secs(60));
@@ -126,14 +129,9 @@ fn stopped_node_leaves_the_file_to_its_successor() {
 
 #[test]
 fn flush_fails_and_barrier_waits_until_the_file_can_be_written() {
-    let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("data");
-    let path = folder.join("keys");
-    fs::create_dir(&folder).unwrap();
-    let nodes = [start(SEED, |builder| builder.keys_file(&path))];
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = [with_unsaved_key(folder.path())];
     let keys = nodes[0].1.handle.keys();
-    fs::remove_dir_all(&folder).unwrap();
-    keys.set(Scope::Shared, "a", "1").unwrap();
     assert!(keys.flush().wait().is_err());
     let [early, barrier] = [(); 2].map(|()| keys.settled());
     let flush = keys.flush();
@@ -144,25 +142,20 @@ fn flush_fails_and_barrier_waits_until_the_file_can_be_written() {
     fs::create_dir(&folder).unwrap();
     run(&nodes, Duration::from_secs(3));
     assert_eq!(barrier.wait_timeout(Duration::ZERO), Some(true));
-    assert_eq!(saved_value(&path, "a").unwrap(), b"1");
+    assert_eq!(saved_value(&folder.path().join("keys"), "a").unwrap(), b"1");
 }
 
 #[test]
 fn writes_continue_after_a_log_subscriber_panics() {
-    let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("data");
-    let path = folder.join("keys");
-    fs::create_dir(&folder).unwrap();
-    let nodes = [start(SEED, |builder| builder.keys_file(&path))];
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = [with_unsaved_key(folder.path())];
     let keys = nodes[0].1.handle.keys();
-    fs::remove_dir_all(&folder).unwrap();
-    keys.set(Scope::Shared, "a", "1").unwrap();
     let panicking = Listener(tracing::Level::WARN, |_: &tracing::Event<'_>| panic!("a broken log"));
     assert!(with_log(panicking, || keys.flush().wait()).is_err());
 
     fs::create_dir(&folder).unwrap();
     run(&nodes, Duration::from_secs(3));
-    assert_eq!(saved_value(&path, "a").unwrap(), b"1");
+    assert_eq!(saved_value(&folder.path().join("keys"), "a").unwrap(), b"1");
 }
 
 #[test]
