@@ -264,6 +264,37 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
+    fn file_of_a_user_that_a_container_does_not_map_keeps_its_owner() {
+        const FILE: &str = "GOSSIP_TEST_FILE";
+
+        // Only a process with one thread can enter a user namespace, so this test runs itself in one.
+        if let Some(file) = std::env::var_os(FILE) {
+            return replace(file, "new").unwrap();
+        }
+        let in_namespace = || {
+            let mut command = std::process::Command::new("unshare");
+            command.arg("--map-root-user");
+            command
+        };
+        if !in_namespace().arg("true").status().is_ok_and(|status| status.success()) {
+            return eprintln!("skipped: this system has no user namespaces");
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("file");
+        fs::write(&file, "old").unwrap();
+        fs::set_permissions(&file, Permissions::from_mode(0o666)).unwrap();
+        // Only root can give a file away.
+        let _ = chown(&file, Some(1_234), Some(2_345));
+        let owner = file.metadata().unwrap().uid();
+        let mut child = in_namespace();
+        child.arg(std::env::current_exe().unwrap()).arg("container_does_not_map").env(FILE, &file);
+        let output = child.output().unwrap();
+        assert_eq!(fs::read_to_string(&file).unwrap(), "new", "{output:?}");
+        assert_eq!(file.metadata().unwrap().uid(), owner);
+    }
+
+    #[test]
     fn open_descriptor_is_appended_to() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");

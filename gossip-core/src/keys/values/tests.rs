@@ -10,6 +10,7 @@ use crate::keys::testing::World;
 use crate::membership::effect::Effect;
 use crate::membership::testing::id;
 use crate::transport::draft::{Draft, KeysDraft};
+use crate::wire::keys::ValuePosition;
 use crate::{Config, NodeId, Scope};
 
 const KEY: ShortId = ShortId(1);
@@ -60,4 +61,33 @@ fn another_source_resumes_after_a_time_slice() {
 fn download_switches_versions_only_if_its_source_stalls() {
     assert!(requests(20_000, 1).iter().all(|(to, _)| *to == id(1)));
     assert!(requests(100, 1).iter().any(|(to, _)| *to == id(2)));
+}
+
+#[test]
+fn obsolete_piece_discards_only_the_bytes_of_its_own_version() {
+    for is_forged in [false, true] {
+        let mut world = World::new(Config::lan().with(|it| it.requests.enabled = false), 1);
+        let World { base, store } = &mut world;
+        let slot = store.set(base.now, Scope::Shared, b"key", b"", None).unwrap().unwrap().slot;
+        let record =
+            KeyRecord { value: Value::Absent(200), ..store.record(slot, 0, base.now).unwrap() };
+        let mut downloads = Downloads::new(&[0; 32]);
+        downloads.on_offer(&base.cx(), id(1), KEY, &record);
+        downloads.advance(&mut base.cx());
+        let piece_at = |first| Piece {
+            at: ValuePosition { of: KEY, first },
+            bytes: &[0; 100],
+            record,
+            signature: &[],
+            version: [0; 4],
+        };
+        downloads.on_piece(&base.cx(), id(1), &piece_at(0));
+
+        // A forged piece can have the right sync version, and a stamp that makes it obsolete.
+        let stamp = record.stamp - u64::from(is_forged);
+        downloads
+            .on_obsolete_piece(&Piece { record: KeyRecord { stamp, ..record }, ..piece_at(0) });
+        let value = downloads.on_piece(&base.cx(), id(1), &piece_at(100));
+        assert_eq!(value.is_some(), is_forged);
+    }
 }
