@@ -341,7 +341,7 @@ impl Sweep {
         let theirs: SmallVec<u32, 2> = small_vec::collect(theirs);
         let ours: SmallVec<u32, 2> = small_vec::collect(records.slots_by_short(short));
         let is_equal = |&slot: &u32| theirs.contains(&records.slot(slot).version());
-        if ours.len() == theirs.len() && ours.iter().all(is_equal) {
+        if (self.is_one_way || ours.len() == theirs.len()) && ours.iter().all(is_equal) {
             return None;
         }
         let to_push = match ours[..] {

@@ -1,7 +1,7 @@
 //! Rounds with peers that reply, but keep a sweep or a history fetch from finishing.
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -10,7 +10,7 @@ use super::*;
 use crate::Scope;
 use crate::id::ShortId;
 use crate::keys::ReplicatedKeys;
-use crate::keys::message::HistoryPage;
+use crate::keys::message::{HistoryPage, KeyRecord};
 use crate::keys::store::Store;
 use crate::keys::store::sequence::KeyWriter;
 use crate::keys::testing::World;
@@ -233,6 +233,100 @@ fn reported_download_clears_the_penalties_of_a_silent_peer() {
     }
 }
 
+/// Returns a push that has begun to sweep member 1, and discards the effects so far.
+fn begin_push(world: &mut World, rng: &mut Rng) -> Pusher {
+    let mut pusher = Pusher::default();
+    pusher.request();
+    pusher.advance(&mut world.cx(), rng, &mut Gateway::default());
+    pusher.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
+    pusher.advance(&mut world.cx(), rng, &mut Gateway::default());
+    world.base.effects();
+    pusher
+}
+
+/// Returns a list of versions for the top-level prefix of a key.
+fn list_around(key: ShortId, items: &[u8]) -> Sync<'_> {
+    let (first, last) = Prefix::new(key.0 & 0xf000_0000, 1).range();
+    Sync { first, last, items: Items(items) }
+}
+
+#[test]
+fn push_polls_for_a_large_value_unless_a_bulk_transfer_runs() {
+    for is_transferring in [false, true] {
+        let mut world = World::new(Config::lan(), 1);
+        let change = world.store.set(world.base.now, Scope::Shared, b"key", &[0; 5_000], None);
+        let key = world.store.records.slot(change.unwrap().unwrap().slot).short();
+        let mut rng = Rng::new(&[0; 32], "test");
+        let mut pusher = begin_push(&mut world, &mut rng);
+        let sweep = pusher.round.as_mut().unwrap().sweep.as_mut().unwrap();
+        sweep.on_list(&mut world.cx(), list_around(key, &[]));
+        pusher.advance(&mut world.cx(), &mut rng, &mut Gateway::default());
+        world.base.effects();
+        world.base.now = pusher.next_timeout().unwrap();
+        assert!(!pusher.on_timeout(&mut world.cx(), &mut rng, is_transferring));
+        assert_eq!(world.base.effects().is_empty(), is_transferring);
+    }
+}
+
+#[test]
+fn push_skips_a_peer_that_stalls_unless_it_is_downloading() {
+    for (cause, is_skipped) in [(StallCause::Idle, true), (StallCause::Downloading, false)] {
+        let mut world = World::new(Config::lan(), 2);
+        let mut rng = Rng::new(&[0; 32], "test");
+        let mut pusher = begin_push(&mut world, &mut rng);
+        pusher.round.as_mut().unwrap().sweep.as_mut().unwrap().stall_cause = cause;
+        let mut pinged = Vec::new();
+        while pinged.is_empty() {
+            world.base.now = pusher.next_timeout().unwrap();
+            pusher.on_timeout(&mut world.cx(), &mut rng, false);
+            pusher.advance(&mut world.cx(), &mut rng, &mut Gateway::default());
+            for effect in world.base.effects() {
+                if let Effect::Ping { to, .. } = effect {
+                    pinged.push(to);
+                }
+            }
+        }
+        assert_eq!(pinged.contains(&id(1)), !is_skipped);
+    }
+}
+
+#[test]
+fn another_key_with_the_same_short_id_does_not_confirm_a_push() {
+    let mut world = World::new(Config::lan(), 1);
+    let now = world.base.now;
+    let writer_id = world.store.writer_id(Scope::Shared);
+    let mut seen = BTreeMap::new();
+    let collision = (0_u32..).map(u32::to_le_bytes).find_map(|key| {
+        let short = world.store.short(writer_id, &key);
+        seen.insert(short, key).map(|other| (short, key, other))
+    });
+    let (short, key, other) = collision.unwrap();
+    let slot = world.store.set(now, Scope::Shared, &key, b"", None).unwrap().unwrap().slot;
+    let mut sweep = Sweep::new(&world.cx(), id(1), true);
+    sweep.on_list(&mut world.cx(), list_around(short, &[]));
+
+    let pushed = world.store.record(slot, 0, now).unwrap();
+    let mut confirms =
+        |record| sweep.on_record(now, &world.store, writer_id, record, Some(id(1)), Via::Datagram);
+    let refused = KeyRecord { key: &other, ..pushed };
+    assert!(!confirms(&refused));
+    assert!(confirms(&pushed));
+}
+
+#[test]
+fn push_ignores_a_key_that_only_the_peer_has_under_the_same_short_id() {
+    for (is_one_way, backlog) in [(true, 0), (false, 1)] {
+        let mut world = World::new(Config::lan(), 1);
+        let change = world.store.set(world.base.now, Scope::Shared, b"key", b"", None);
+        let stored = world.store.records.slot(change.unwrap().unwrap().slot);
+        let key = stored.short();
+        let items = [key.0, stored.version(), key.0, !stored.version()].map(u32::to_le_bytes);
+        let mut sweep = Sweep::new(&world.cx(), id(1), is_one_way);
+        let progress = sweep.on_list(&mut world.cx(), list_around(key, items.as_flattened()));
+        assert_eq!((progress, sweep.backlog()), (Some(Progress::Advanced), backlog));
+    }
+}
+
 /// Returns a node whose round has pinged its only peer, because a page of that peer's history waits for a sweep.
 fn with_waiting_page() -> (Box<Membership<u32>>, ReplicatedKeys) {
     let World { base: world, .. } = World::new(Config::lan(), 1);
@@ -282,8 +376,7 @@ fn frame_or_download_older_than_the_listed_version_does_not_complete_a_key() {
         ack(&mut base, &mut keys, Via::Datagram);
         let listed = new.records.slot(slot);
         let item = [listed.short().0.to_le_bytes(), listed.version().to_le_bytes()];
-        let (first, last) = Prefix::new(listed.short().0 & 0xf000_0000, 1).range();
-        let list = RepairMessage::Sync(Sync { first, last, items: Items(item.as_flattened()) });
+        let list = RepairMessage::Sync(list_around(listed.short(), item.as_flattened()));
         keys.on_sweep_reply(&mut base, Some(id(1)), &list);
         let table = &base.state.table;
         let source = Source::new(table, &1, &Unsealed::plain(table.short(&id(1)), &[]), via);
