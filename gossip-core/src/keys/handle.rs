@@ -185,7 +185,9 @@ impl ReplicatedKeys {
             let is_live = base.state.table.get(&id).is_some_and(|slot| slot.status().is_live());
             // Applications never see reserved keys, so refusing a dead signer's would only prevent convergence.
             let is_harmless = is_signed && !is_live && is_reserved(record.key);
-            if (is_live && is_from_owner && is_proven) || is_harmless {
+            // Even the owner's word is outdated if it was in transit while a later value expired.
+            let is_current = self.store.later_expiry(now, writer_id, record).is_none();
+            if (is_live && is_from_owner && is_proven && is_current) || is_harmless {
                 return self.store.put(now, writer_id, record);
             }
             if is_signed {

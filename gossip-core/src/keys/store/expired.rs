@@ -1,7 +1,7 @@
-//! The node-owned keys that have expired recently, so that an older value that is still in transit does not return.
+//! The node-owned keys that have expired within `keys.grace`, so that an older value does not return.
 //!
-//! Shared keys have entries in the [history](super::history) for that. An owner removes an old value itself, so here
-//! a short and local memory is enough. It must be short, because a forged version blocks the owner's later writes.
+//! An entry takes the place of a tombstone, which is written only if such a value arrives. Like a tombstone, it lasts
+//! until this node has fetched a [history](super::history) with the versions that it has missed.
 
 use core::time::Duration;
 
@@ -11,38 +11,30 @@ use crate::id::ShortId;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 
-/// How long an expiry is remembered, which exceeds the time of a request and its retries.
-const MEMORY: Duration = Duration::from_mins(1);
-
 #[derive(Clone, Debug)]
 pub(super) struct ExpiredKeys {
     /// The writer and version of the last expired value, by the key's short id.
     versions: Deadlines<u32, (KeyWriter, u64)>,
     capacity: usize,
+    grace: Duration,
 }
 
 impl ExpiredKeys {
-    pub(super) fn new(secret: HashKey, capacity: usize) -> Self {
-        Self { versions: Deadlines::new(secret), capacity }
+    pub(super) fn new(secret: HashKey, capacity: usize, grace: Duration) -> Self {
+        Self { versions: Deadlines::new(secret), capacity, grace }
     }
 
     pub(super) fn add(&mut self, now: Instant, key: ShortId, writer: KeyWriter, version: u64) {
         while self.versions.pop(now).is_some() {}
         if self.versions.len() >= self.capacity {
-            self.versions.pop(now + MEMORY);
+            self.versions.pop(now + self.grace);
         }
-        self.versions.set(key.0, now + MEMORY, (writer, version));
+        self.versions.set(key.0, now + self.grace, (writer, version));
     }
 
-    /// Returns whether a later version of a key has expired.
-    pub(super) fn supersedes(
-        &self,
-        now: Instant,
-        key: ShortId,
-        writer: KeyWriter,
-        version: u64,
-    ) -> bool {
-        let entry = self.versions.entry(&key.0);
-        entry.is_some_and(|(until, last)| now < until && last.0 == writer && last.1 > version)
+    /// Returns the last expired version of a key.
+    pub(super) fn get(&self, now: Instant, key: ShortId, writer: KeyWriter) -> Option<u64> {
+        let (until, (last_writer, version)) = self.versions.entry(&key.0)?;
+        (now < until && *last_writer == writer).then_some(*version)
     }
 }

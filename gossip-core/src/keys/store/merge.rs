@@ -92,11 +92,7 @@ impl Store {
                 Ordering::Less => {}
             }
         }
-        if self.is_before_expired(now, writer_id, record) {
-            // It does not count as seen, or a forged expiry would turn the owner's writes into zombies.
-            return KeyMerge::Refused(Refusal::Expired);
-        }
-        if self.is_zombie(slot, record) {
+        if self.is_zombie(slot, record) || self.later_expiry(now, writer_id, record).is_some() {
             return self.merge_zombie(now, slot, writer_id, record);
         }
         self.put(now, writer_id, record)
@@ -136,21 +132,18 @@ impl Store {
         }
     }
 
-    /// Returns whether a record has a value of a node-owned key that a later value, now expired, had replaced.
-    pub(crate) fn is_before_expired(
+    /// Returns the version that has replaced a record's value of a node-owned key, if that version has expired.
+    pub(crate) fn later_expiry(
         &self,
         now: Instant,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
-    ) -> bool {
-        let is_candidate = !record.writer.is_shared() && !record.deleted;
-        is_candidate
-            && self.expired.supersedes(
-                now,
-                self.short(writer_id, record.key),
-                record.writer,
-                record.stamp,
-            )
+    ) -> Option<u64> {
+        if record.writer.is_shared() || record.deleted {
+            return None;
+        }
+        let expired = self.expired.get(now, self.short(writer_id, record.key), record.writer);
+        expired.filter(|version| *version > record.stamp)
     }
 
     /// Returns whether this node has seen a version and does not hold it.
@@ -209,6 +202,8 @@ impl Store {
     }
 
     /// Writes the tombstone for a zombie. It keeps the zombie's writer and stamp, so all nodes write the same one.
+    ///
+    /// After a later expiry, it has the version of that. If the expiry was forged, the owner then overtakes it at once.
     pub(crate) fn delete_zombie(
         &mut self,
         now: Instant,
@@ -216,6 +211,7 @@ impl Store {
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let tombstone = KeyRecord {
+            stamp: self.later_expiry(now, writer_id, record).unwrap_or(record.stamp),
             age: 0,
             deleted: true,
             ttl: None,

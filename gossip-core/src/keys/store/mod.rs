@@ -7,7 +7,7 @@
 //! A key's record is an element of a join-semilattice, like a member's. A tombstone spreads a removal and expires after
 //! `keys.grace`. After that, the [`history`] keeps the key from coming back. A node that receives a nearly expired
 //! tombstone treats it as younger, so that there is time to forward it. An expired value leaves no tombstone, and
-//! enters the history at once.
+//! enters the history at once. A node-owned one is also listed as [`expired`].
 //!
 //! [`merge`] decides whether a received record wins, and [`write`](mod@write) creates this node's records. Both store
 //! them through `put`, which maintains the Merkle trie, the prefix [`index`], the keys by [`writers`], the [`usage`]
@@ -173,7 +173,7 @@ impl Store {
             index: Index::default(),
             writers: Writers::new(secret),
             history: History::new(cluster, keys.max as usize),
-            expired: ExpiredKeys::new(secret, (keys.max as usize).div_ceil(8)),
+            expired: ExpiredKeys::new(secret, keys.max as usize, keys.grace),
             expiring: Deadlines::new(secret),
             tombstones: Deadlines::new(secret),
             clock: Clock::default(),

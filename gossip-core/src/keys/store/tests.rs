@@ -531,7 +531,7 @@ fn record_that_arrives_expired_supersedes_earlier_writes() {
 }
 
 #[test]
-fn expiry_of_a_node_owned_key_supersedes_earlier_writes_for_a_while() {
+fn expiry_of_a_node_owned_key_supersedes_earlier_writes_like_a_tombstone() {
     let owner = NodeId::from_u128(1);
     let writer = KeyWriter::Owner { short: CLUSTER.short(&owner), generation_tag: 1 };
     let write = |stamp| KeyRecord { writer, ..remote_write(1, stamp) };
@@ -542,14 +542,12 @@ fn expiry_of_a_node_owned_key_supersedes_earlier_writes_for_a_while() {
         let mut store = store(&Config::lan());
         merge(&mut store, 0, KeyRecord { age, ttl: Some(1_000), ..write(20) });
         store.expire(NOW + Duration::from_secs(1));
-        for _ in 0..2 {
-            assert_eq!(merge(&mut store, 2, write(18)), KeyMerge::Refused(Refusal::Expired));
-        }
-        assert!(matches!(merge(&mut store.clone(), 2, write(21)), KeyMerge::Changed(_)));
-        assert!(
-            matches!(merge(&mut store, 61, write(18)), KeyMerge::Changed(_)),
-            "20 may be forged"
-        );
+        assert_eq!(merge(&mut store, 3_000, write(18)), KeyMerge::Zombie);
+        assert!(matches!(merge(&mut store.clone(), 3_000, write(21)), KeyMerge::Changed(_)));
+
+        // The owner must learn the version that it has to overtake if 20 is forged.
+        store.delete_zombie(NOW + Duration::from_secs(3_000), WriterId::Owner(owner), &write(18));
+        assert!(store.knows(WriterId::Owner(owner), &write(20)));
     }
 }
 

@@ -320,7 +320,7 @@ impl Sweep {
             is_answer
                 && (store.has_expired(record)
                     || store.has_seen(record)
-                    || store.is_before_expired(now, writer_id, record))
+                    || store.later_expiry(now, writer_id, record).is_some())
         };
         let is_done = is_exchanged && store.records.count_by_short(short) <= 1;
         if is_done {

@@ -1,4 +1,4 @@
-//! The expiry of a shared key counts as a removal, so it never uncovers an earlier write.
+//! The expiry of a key counts as a removal, so it never uncovers an earlier write.
 
 use std::time::Duration;
 
@@ -149,4 +149,50 @@ fn expiries_add_no_idle_traffic() {
     let few = idle_bytes(1);
     let many = idle_bytes(20_000);
     assert!(many < few + few / 20, "{many} B after many expiries, and {few} B after one");
+}
+
+const OWNER: usize = 0;
+
+/// The member that misses the first value of a node-owned key.
+const LATE: usize = 1;
+
+fn set_own(sim: &mut Sim, value: &[u8], ttl: Option<Duration>) {
+    sim.command(OWNER, |node, now| node.set_key(now, Scope::Own, KEY, value, ttl)).unwrap();
+    sim.run_for(SECOND / 2);
+}
+
+fn has_key(sim: &Sim, node: usize) -> bool {
+    sim.node(node).keys().iter().any(|it| it.key == KEY)
+}
+
+#[test]
+fn node_owned_key_stays_expired_on_a_member_that_missed_its_earlier_value() {
+    let mut sim = cluster(&Config::lan());
+    sim.run_for(60 * SECOND);
+    sim.cut(|from, to| from == LATE || to == LATE);
+    set_own(&mut sim, b"old", None);
+    assert!(has_key(&sim, AWAY) && !has_key(&sim, LATE));
+    sim.cut(|from, to| from == AWAY || to == AWAY);
+    set_own(&mut sim, b"new", Some(10 * SECOND));
+    assert!(has_key(&sim, LATE));
+    sim.run_for(180 * SECOND);
+
+    sim.crash(OWNER);
+    sim.heal();
+    assert_eq!(sim.run_until(60 * SECOND, |sim| has_key(sim, LATE)), None);
+    assert!(!has_key(&sim, AWAY));
+}
+
+#[test]
+fn node_owned_key_stays_expired_if_its_owners_earlier_value_is_delayed() {
+    let mut sim = cluster(&Config::lan());
+    sim.run_for(60 * SECOND);
+    sim.set_distances(|_, to| if to == LATE { 3 * SECOND } else { Duration::ZERO });
+    set_own(&mut sim, b"old", None);
+    assert!(!has_key(&sim, LATE));
+    sim.set_distances(|_, _| Duration::ZERO);
+    set_own(&mut sim, b"new", Some(SECOND));
+    assert!(has_key(&sim, LATE));
+    sim.run_for(SECOND);
+    assert_eq!(sim.run_until(60 * SECOND, |sim| has_key(sim, LATE)), None);
 }
