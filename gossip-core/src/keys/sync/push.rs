@@ -73,8 +73,8 @@ impl Pusher {
             return true;
         }
         if let Some((_, interval)) = self.poll.take_if(|(at, _)| *at <= cx.now)
-            // A round counts no timeouts during a transfer, so the polls would never end.
-            && !is_transferring
+            // Such a round counts no timeouts, so the polls would never end.
+            && !(is_transferring && round.is_bulk())
             && round.sweep.as_ref().is_some_and(|sweep| sweep.request_large_keys(cx))
         {
             self.poll = Some((cx.now + interval * 2, interval * 2));

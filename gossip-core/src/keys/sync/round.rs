@@ -271,6 +271,11 @@ impl Round {
         near.find(|id| self.can_confirm(cx.table, id)).or(Some(peer))
     }
 
+    /// Returns whether the sweep exchanges so many keys that it waits for a bulk transfer.
+    pub(super) fn is_bulk(&self) -> bool {
+        self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK_THRESHOLD)
+    }
+
     /// Retransmits unanswered requests. Returns the peer that has timed out, if any.
     ///
     /// `is_transferring` is whether a bulk transfer is running. A large sweep waits for it, or starts one.
@@ -286,7 +291,7 @@ impl Round {
         {
             sweep.stop_bulk_push();
         }
-        let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK_THRESHOLD);
+        let is_bulk = self.is_bulk();
         if self.awaits_gateway || (is_bulk && is_transferring) {
             return None;
         }

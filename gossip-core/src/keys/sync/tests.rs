@@ -251,20 +251,23 @@ fn list_around(key: ShortId, items: &[u8]) -> Sync<'_> {
 }
 
 #[test]
-fn push_polls_for_a_large_value_unless_a_bulk_transfer_runs() {
-    for is_transferring in [false, true] {
+fn push_polls_for_large_values_unless_it_waits_for_a_bulk_transfer() {
+    for (keys, is_transferring, polls) in [(1, true, true), (16, false, true), (16, true, false)] {
         let mut world = World::new(Config::lan(), 1);
-        let change = world.store.set(world.base.now, Scope::Shared, b"key", &[0; 5_000], None);
-        let key = world.store.records.slot(change.unwrap().unwrap().slot).short();
+        for key in 0..keys {
+            world.store.set(world.base.now, Scope::Shared, &[key], &[0; 5_000], None).unwrap();
+        }
         let mut rng = Rng::new(&[0; 32], "test");
         let mut pusher = begin_push(&mut world, &mut rng);
         let sweep = pusher.round.as_mut().unwrap().sweep.as_mut().unwrap();
-        sweep.on_list(&mut world.cx(), list_around(key, &[]));
+        for prefix in Prefix::ROOT.children(u16::MAX) {
+            sweep.on_list(&mut world.cx(), list_around(prefix.range().0, &[]));
+        }
         pusher.advance(&mut world.cx(), &mut rng, &mut Gateway::default());
         world.base.effects();
         world.base.now = pusher.next_timeout().unwrap();
         assert!(!pusher.on_timeout(&mut world.cx(), &mut rng, is_transferring));
-        assert_eq!(world.base.effects().is_empty(), is_transferring);
+        assert_eq!(!world.base.effects().is_empty(), polls);
     }
 }
 
