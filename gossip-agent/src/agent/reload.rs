@@ -35,6 +35,11 @@ pub(super) struct Reloader {
     pub(super) guard: Option<Guard>,
 }
 
+/// Reports a save if it fails, or if it succeeds after a failure.
+fn outcome_of_save(what: &str, result: Result<(), String>, is_retry: bool) -> Option<Outcome> {
+    (result.is_err() || is_retry).then(|| result.map(|()| format!("{what} saved")))
+}
+
 impl Reloader {
     /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
     pub(super) fn reload(&mut self) -> ReloadResult {
@@ -95,7 +100,8 @@ impl Reloader {
         }
         outcomes.extend(new.tls().and_then(|tls| self.change_certificates(tls)));
         outcomes.extend(self.change_services(new.tags, changes, new.health));
-        outcomes.extend(self.agent.save_tags().err().map(Err));
+        let is_retry = self.agent.observed().unsaved_tags.is_some();
+        outcomes.extend(outcome_of_save("tags", self.agent.save_tags(), is_retry));
         self.settings.ambiguous_tags = new.ambiguous_tags;
         if self.settings.join != new.join {
             outcomes.push(self.change_seeds(new.join));
@@ -107,7 +113,8 @@ impl Reloader {
         }
         self.update_guard();
         outcomes.extend(self.save_guard().err().map(Err));
-        outcomes.extend(self.agent.save_keyring().err().map(Err));
+        let is_retry = self.agent.observed().unsaved_keyring.is_some();
+        outcomes.extend(outcome_of_save("keyring", self.agent.save_keyring(), is_retry));
         if self.settings.handlers != new.handlers {
             self.handlers.replace(&self.agent, &new.handlers);
             outcomes.push(Ok(format!("handlers replaced ({})", new.handlers.len())));

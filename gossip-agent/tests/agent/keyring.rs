@@ -194,7 +194,8 @@ fn unsaved_change_fails_and_a_reload_saves_it() {
     assert!(status == 1 && text.contains("cannot be saved"), "{text}");
     agent.until_problem("file-unwritable", "the keyring has changed");
     fs::remove_dir(&saved).unwrap();
-    assert_eq!(reload(&agent, "ab").0, 0);
+    let (status, text) = reload(&agent, "ab");
+    assert!(status == 0 && text.contains("applied: keyring saved\n"), "{text}");
     assert_eq!(keyring(&restart(agent, "ab", &FILES)), "a");
 }
 

@@ -164,7 +164,7 @@ fn unsaved_change_applies_and_is_a_problem_until_it_is_saved() {
     fs::create_dir(agent.dir.path().join("missing")).unwrap();
     assert_eq!(agent.run(&["tags"]).0, 0);
     assert_eq!(agent.file("missing/tags.json"), "", "reading never writes");
-    assert_eq!(agent.run(&["reload"]).0, 0);
+    assert_eq!(agent.run(&["reload"]), (0, "applied: tags saved\n".into()));
     assert!(agent.file("missing/tags.json").contains("null"));
     agent.until_healthy();
 }
