@@ -166,8 +166,8 @@ impl ReplicatedKeys {
 
     /// Handles a zombie: a deleted key that a peer has resurrected. Usually this node deletes it again.
     ///
-    /// A live owner is authoritative, because this node may have dropped its keys during a long absence. In a signed
-    /// cluster only the owner can delete its keys, so this node asks it to.
+    /// A live owner is authoritative, because this node may have dropped its keys during a long absence, or the owner
+    /// may run from a memory image. In a signed cluster only the owner can delete its keys, so this node asks it to.
     fn on_zombie<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -186,7 +186,8 @@ impl ReplicatedKeys {
             // Applications never see reserved keys, so refusing a dead signer's would only prevent convergence.
             let is_harmless = is_signed && !is_live && is_reserved(record.key);
             // Even the owner's word is outdated if it was in transit while a later value expired.
-            let is_current = self.store.later_expiry(now, writer_id, record).is_none();
+            let expiry = self.store.later_expiry(now, writer_id, record);
+            let is_current = !expiry.is_some_and(|it| it.is_recent(now));
             if (is_live && is_from_owner && is_proven && is_current) || is_harmless {
                 return self.store.put(now, writer_id, record);
             }

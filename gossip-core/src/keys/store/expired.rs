@@ -1,7 +1,6 @@
 //! The node-owned keys that have expired within `keys.grace`, so that an older value does not return.
 //!
-//! An entry takes the place of a tombstone, which is written only if such a value arrives. Like a tombstone, it lasts
-//! until this node has fetched a [history](super::history) with the versions that it has missed.
+//! An entry takes the place of a tombstone, which is written only if such a value arrives.
 
 use core::time::Duration;
 
@@ -11,30 +10,51 @@ use crate::id::ShortId;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 
+/// How long a record can be in transit, which exceeds the time of a request and its retries.
+const MAX_TRANSIT: Duration = Duration::from_mins(1);
+
+/// The expiry of a key's last value.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Expiry {
+    pub(super) writer: KeyWriter,
+    pub(super) version: u64,
+    pub(super) at: Instant,
+}
+
+impl Expiry {
+    /// Returns whether an older value that the owner sent before the expiry can still arrive.
+    pub(crate) fn is_recent(&self, now: Instant) -> bool {
+        now < self.at + MAX_TRANSIT
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct ExpiredKeys {
-    /// The writer and version of the last expired value, by the key's short id.
-    versions: Deadlines<u32, (KeyWriter, u64)>,
+    /// By the key's short id.
+    expiries: Deadlines<u32, Expiry>,
     capacity: usize,
     grace: Duration,
 }
 
 impl ExpiredKeys {
     pub(super) fn new(secret: HashKey, capacity: usize, grace: Duration) -> Self {
-        Self { versions: Deadlines::new(secret), capacity, grace }
+        Self { expiries: Deadlines::new(secret), capacity, grace }
     }
 
     pub(super) fn add(&mut self, now: Instant, key: ShortId, writer: KeyWriter, version: u64) {
-        while self.versions.pop(now).is_some() {}
-        if self.versions.len() >= self.capacity {
-            self.versions.pop(now + self.grace);
+        while self.expiries.pop(now).is_some() {}
+        if self.expiries.len() >= self.capacity {
+            self.expiries.pop(now + self.grace);
         }
-        self.versions.set(key.0, now + self.grace, (writer, version));
+        self.expiries.set(key.0, now + self.grace, Expiry { writer, version, at: now });
     }
 
-    /// Returns the last expired version of a key.
-    pub(super) fn get(&self, now: Instant, key: ShortId, writer: KeyWriter) -> Option<u64> {
-        let (until, (last_writer, version)) = self.versions.entry(&key.0)?;
-        (now < until && *last_writer == writer).then_some(*version)
+    pub(super) fn remove(&mut self, key: ShortId) {
+        self.expiries.remove(&key.0);
+    }
+
+    pub(super) fn get(&self, now: Instant, key: ShortId) -> Option<Expiry> {
+        let (until, expiry) = self.expiries.entry(&key.0)?;
+        (now < until).then_some(*expiry)
     }
 }

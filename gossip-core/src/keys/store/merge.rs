@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use core::cmp::Ordering;
 
 use super::entry::StoredKey;
+use super::expired::Expiry;
 use super::history::Extract;
 use super::reserved::{HOLDER_PREFIX, is_reserved};
 use super::usage::{Limit, Pool, Usage};
@@ -132,18 +133,18 @@ impl Store {
         }
     }
 
-    /// Returns the version that has replaced a record's value of a node-owned key, if that version has expired.
+    /// Returns the expiry of a later version, if a record has a value of a node-owned key.
     pub(crate) fn later_expiry(
         &self,
         now: Instant,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
-    ) -> Option<u64> {
+    ) -> Option<Expiry> {
         if record.writer.is_shared() || record.deleted {
             return None;
         }
-        let expired = self.expired.get(now, self.short(writer_id, record.key), record.writer);
-        expired.filter(|version| *version > record.stamp)
+        let expiry = self.expired.get(now, self.short(writer_id, record.key));
+        expiry.filter(|it| it.writer == record.writer && it.version > record.stamp)
     }
 
     /// Returns whether this node has seen a version and does not hold it.
@@ -211,7 +212,7 @@ impl Store {
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let tombstone = KeyRecord {
-            stamp: self.later_expiry(now, writer_id, record).unwrap_or(record.stamp),
+            stamp: self.later_expiry(now, writer_id, record).map_or(record.stamp, |it| it.version),
             age: 0,
             deleted: true,
             ttl: None,
@@ -379,6 +380,9 @@ impl Store {
         let has_shrunk = !before.fits(self.usage_at(Some(slot)));
         if has_shrunk {
             self.records.clear_overflowing();
+        }
+        if !record.writer.is_shared() && !record.deleted {
+            self.expired.remove(self.records.slot(slot).short());
         }
         self.set_expiry(now, slot, record);
         self.rehash(slot);

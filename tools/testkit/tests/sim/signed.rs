@@ -212,3 +212,26 @@ fn second_holder_of_a_signing_key_stops() {
     assert_eq!(*sim.node(0).member(&sim.id(4)).unwrap().address(), sim.address(4));
     sim.assert_converged();
 }
+
+#[test]
+fn owner_restored_from_a_memory_image_sets_a_key_below_its_expired_version() {
+    // The checks assume that an owner's versions only grow.
+    let mut sim = Sim::new(SimConfig { checks: false, ..SimConfig::new(1) });
+    for index in 0..3 {
+        sim.add(signed(index), Config::lan());
+    }
+    sim.join_all(Duration::ZERO);
+    sim.run_for(seconds(5));
+    let set = |sim: &mut Sim, ttl| {
+        sim.command(0, |node, now| node.set_key(now, Scope::Own, b"key", b"", ttl)).unwrap();
+        sim.run_for(seconds(2));
+    };
+    let image = sim.node(0).clone();
+    for _ in 0..5 {
+        set(&mut sim, Some(seconds(1)));
+    }
+    sim.run_for(seconds(60));
+    sim.command(0, |node, _| *node = image);
+    set(&mut sim, None);
+    assert!((1..3).all(|node| sim.node(node).keys().iter().count() == 1));
+}
