@@ -111,8 +111,9 @@ impl Reloader {
             self.settings.key_file = new.key_file;
             self.settings.keys = new.keys;
         }
+        let is_retry = self.guard.as_ref().is_some_and(|guard| !guard.is_saved());
         self.update_guard();
-        outcomes.extend(self.save_guard().err().map(Err));
+        outcomes.extend(outcome_of_save("`cluster` file", self.save_guard(), is_retry));
         let is_retry = self.agent.observed().unsaved_keyring.is_some();
         outcomes.extend(outcome_of_save("keyring", self.agent.save_keyring(), is_retry));
         if self.settings.handlers != new.handlers {

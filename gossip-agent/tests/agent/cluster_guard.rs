@@ -104,6 +104,23 @@ fn rotation_is_followed() {
 }
 
 #[test]
+fn unsaved_rotation_fails_the_reload_and_the_next_one_saves_it() {
+    let home = Home::new();
+    write_keys(&home.dir, "keys", "a");
+    let agent = home.start(&[KEY_FILE]);
+    let record = data_dir(&agent).join("cluster");
+    fs::remove_file(&record).unwrap();
+    fs::create_dir(&record).unwrap();
+    let (status, text) = reload(&agent, "ab");
+    assert!(status == 1 && text.contains("to try again"), "{text}");
+
+    fs::remove_dir(&record).unwrap();
+    let (status, text) = reload(&agent, "ab");
+    assert!(status == 0 && text.contains("applied: `cluster` file saved\n"), "{text}");
+    assert!(fs::read_to_string(record).unwrap().contains(&id('b')));
+}
+
+#[test]
 fn removed_key_and_refused_reload_admit_no_other_cluster() {
     let home = Home::new();
     write_keys(&home.dir, "keys", "ab");

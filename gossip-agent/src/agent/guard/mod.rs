@@ -117,6 +117,10 @@ impl Guard {
         self.current != old
     }
 
+    pub(super) fn is_saved(&self) -> bool {
+        self.saved.as_ref() == Some(&self.current)
+    }
+
     fn replace(&mut self, mut new: Record) {
         // Without other seeds, an agent stays in the cluster that the former ones led to.
         if new.seeds.is_subset(&self.own_seeds) && !new.discover {
@@ -128,7 +132,7 @@ impl Guard {
 
     /// Writes the file unless it is up to date.
     pub(super) fn save(&mut self) -> Result<(), GuardError> {
-        if self.saved.as_ref() != Some(&self.current) {
+        if !self.is_saved() {
             let written = self.current.write(&self.file);
             written.map_err(|source| GuardError::Unwritable { file: self.file.clone(), source })?;
             self.saved = Some(self.current.clone());
