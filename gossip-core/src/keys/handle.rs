@@ -187,7 +187,7 @@ impl ReplicatedKeys {
             let is_harmless = is_signed && !is_live && is_reserved(record.key);
             // Even the owner's word is outdated if it was in transit while a later value expired.
             let expiry = self.store.later_expiry(now, writer_id, record);
-            let is_current = !expiry.is_some_and(|it| it.is_recent(now));
+            let is_current = !expiry.is_some_and(|it| it.is_recent(now, &base.state.config));
             if (is_live && is_from_owner && is_proven && is_current) || is_harmless {
                 return self.store.put(now, writer_id, record);
             }

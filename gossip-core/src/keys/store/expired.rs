@@ -5,13 +5,13 @@
 use core::time::Duration;
 
 use super::sequence::KeyWriter;
-use crate::Instant;
 use crate::id::ShortId;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
+use crate::{Config, Instant};
 
-/// How long a record can be in transit, which exceeds the time of a request and its retries.
-const MAX_TRANSIT: Duration = Duration::from_mins(1);
+/// How long a datagram can be in transit, as in the queue of an overloaded link.
+const MAX_DATAGRAM_TRANSIT: Duration = Duration::from_mins(1);
 
 /// The expiry of a key's last value.
 #[derive(Clone, Copy, Debug)]
@@ -23,8 +23,8 @@ pub(crate) struct Expiry {
 
 impl Expiry {
     /// Returns whether an older value that the owner sent before the expiry can still arrive.
-    pub(crate) fn is_recent(&self, now: Instant) -> bool {
-        now < self.at + MAX_TRANSIT
+    pub(crate) fn is_recent(&self, now: Instant, config: &Config) -> bool {
+        now < self.at + MAX_DATAGRAM_TRANSIT.max(config.requests.max_timeout())
     }
 }
 

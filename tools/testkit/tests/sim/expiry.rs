@@ -185,14 +185,16 @@ fn node_owned_key_stays_expired_on_a_member_that_missed_its_earlier_value() {
 
 #[test]
 fn node_owned_key_stays_expired_if_its_owners_earlier_value_is_delayed() {
-    let mut sim = cluster(&Config::lan());
-    sim.run_for(60 * SECOND);
-    sim.set_distances(|_, to| if to == LATE { 3 * SECOND } else { Duration::ZERO });
-    set_own(&mut sim, b"old", None);
-    assert!(!has_key(&sim, LATE));
-    sim.set_distances(|_, _| Duration::ZERO);
-    set_own(&mut sim, b"new", Some(SECOND));
-    assert!(has_key(&sim, LATE));
-    sim.run_for(SECOND);
-    assert_eq!(sim.run_until(60 * SECOND, |sim| has_key(sim, LATE)), None);
+    for (timeout, delay) in [(SECOND, 30 * SECOND), (100 * SECOND, 90 * SECOND)] {
+        let mut sim = cluster(&Config::lan().with(|config| config.requests.timeout = timeout));
+        sim.run_for(60 * SECOND);
+        sim.set_distances(move |_, to| if to == LATE { delay } else { Duration::ZERO });
+        set_own(&mut sim, b"old", None);
+        assert!(!has_key(&sim, LATE));
+        sim.set_distances(|_, _| Duration::ZERO);
+        set_own(&mut sim, b"new", Some(SECOND));
+        assert!(has_key(&sim, LATE));
+        sim.run_for(SECOND);
+        assert_eq!(sim.run_until(2 * delay, |sim| has_key(sim, LATE)), None);
+    }
 }
