@@ -12,7 +12,7 @@ use crate::cli::ClientOptions;
 use crate::client::CliResult;
 use crate::util::file::make_private;
 use crate::util::prose::count;
-use crate::util::text::{print_stderr, sanitize};
+use crate::util::text::{print_stderr, sanitize, sanitize_json};
 
 /// The gap between table columns.
 const COLUMN_GAP: usize = 2;
@@ -42,7 +42,7 @@ pub(crate) fn name(member: &Member, duplicate_names: &BTreeSet<String>) -> Strin
 
 /// Prints a value as a line of JSON.
 pub(crate) fn print_json(value: &impl Serialize) -> CliResult {
-    print_line(serde_json::to_string(value).expect("the types of the API are JSON"))
+    print_line(sanitize_json(&serde_json::to_string(value).expect("the types of the API are JSON")))
 }
 
 /// Reports a success that has no other result.

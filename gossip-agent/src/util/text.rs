@@ -1,6 +1,6 @@
 //! Escaping and decoding of text, and messages on standard error.
 
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
 use std::io::{self, BufReader, Read, Write};
 
 use console::style;
@@ -22,6 +22,20 @@ pub(crate) fn print_error(error: impl Display) {
 pub(crate) fn sanitize(text: &str) -> String {
     let escape = |c: char| if is_control(c) { c.escape_default().to_string() } else { c.into() };
     text.chars().map(escape).collect()
+}
+
+/// Escapes the same characters in serialized JSON, which keeps its value.
+pub(crate) fn sanitize_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for c in json.chars() {
+        // Strings have their line breaks escaped already, so any other belongs to the layout.
+        if is_control(c) && c != '\n' {
+            let _ = write!(escaped, "\\u{:04x}", u32::from(c));
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped
 }
 
 /// Returns whether a character controls the terminal, breaks the line or changes the text direction.

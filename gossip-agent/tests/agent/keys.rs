@@ -78,3 +78,14 @@ fn conditional_write_is_refused() {
         assert_eq!(read.json(), json!({"key": {"text": "a"}, "value": {"text": "1"}}));
     }
 }
+
+#[test]
+fn json_output_escapes_terminal_controls() {
+    let agent = Agent::start("first", &[]);
+    let value = "a\u{9b}b\u{202e}";
+    assert_eq!(agent.run(&["kv", "set", "key", value]).0, 0);
+    for command in [["kv", "get", "key", "--json"].as_slice(), &["kv", "export", "-"]] {
+        let (_, output) = agent.run(command);
+        assert!(output.contains(r"a\u009bb\u202e"), "{output:?}");
+    }
+}

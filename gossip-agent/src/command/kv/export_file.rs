@@ -11,7 +11,7 @@ use serde::de::{Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::api_types::SharedKey;
-use crate::util::text::to_utf8;
+use crate::util::text::{sanitize_json, to_utf8};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -80,7 +80,8 @@ impl<'de> Visitor<'de> for Import {
 }
 
 pub(super) fn write(keys: Vec<SharedKey>) -> String {
-    serde_json::to_string_pretty(&Export { format: Format::V1, keys }).expect("keys are JSON")
+    let export = Export { format: Format::V1, keys };
+    sanitize_json(&serde_json::to_string_pretty(&export).expect("keys are JSON"))
 }
 
 pub(super) fn read(input: impl Read) -> io::Result<Import> {
