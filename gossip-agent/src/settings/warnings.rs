@@ -1,7 +1,7 @@
 //! Warnings about a valid but risky configuration.
 
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use axum::http::HeaderValue;
@@ -47,6 +47,11 @@ impl Settings {
                 self.health.probes.contains_key("zone"),
                 "while the check of `zone` fails, the member has no zone: check a service's tag \
                  instead",
+            ),
+            (
+                self.lacks_tags_directory(),
+                "the directory of `tags-file` does not exist, so `gossip tags` cannot save a \
+                 change: create it",
             ),
             (
                 self.keys.is_empty() && self.learn_keys,
@@ -113,6 +118,16 @@ impl Settings {
             ));
         }
         warnings
+    }
+
+    fn lacks_tags_directory(&self) -> bool {
+        let Some(directory) = self.tags_file.as_deref().and_then(Path::parent) else {
+            return false;
+        };
+        // The agent creates its data directory, with all parents.
+        let is_created = self.data_dir.as_ref().is_some_and(|path| path.starts_with(directory));
+        // The parent of a bare file name is empty.
+        !is_created && Path::new(".").join(directory).try_exists().is_ok_and(|exists| !exists)
     }
 
     /// Warns if a pause that membership tolerates would cost a lease. Only a voter knows that leases are in use.

@@ -249,3 +249,15 @@ fn without_a_file_a_change_lasts_until_the_settings_change_that_tag() {
     assert_eq!(agent.run(&["reload"]), (0, "applied: tag api set to 81\n".into()));
     assert_eq!(advertised(&agent), json!({"api": "81", "name": "first", "zone": "b"}));
 }
+
+#[test]
+fn missing_directory_is_reported_before_the_first_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let check = |option| {
+        let mut command = gossip(&["agent", "--check", "--bind=127.0.0.1:0", option]);
+        outcome(command.current_dir(dir.path())).1.contains("the directory of `tags-file`")
+    };
+    assert!(check("--tags-file=missing/tags.json"));
+    assert!(!check("--tags-file=tags.json"));
+    assert!(!check("--data-dir=missing"));
+}
