@@ -161,7 +161,10 @@ impl State {
     /// Advertises the address from which this node reaches its members, these `others` or its seeds.
     pub(crate) fn update_address(&mut self, now: Instant, recheck: bool, others: &[SocketAddr]) {
         let present = *self.node.local().address();
-        let members = possibly_live_members(&self.node).map(|member| *member.address());
+        // The silent peers of an isolated node may be in a network that no longer exists.
+        let counts_members = others.is_empty() || !self.node.is_isolated();
+        let members = possibly_live_members(&self.node).filter(|_| counts_members);
+        let members = members.map(|member| *member.address());
         let others = members.chain(others.iter().copied()).chain(self.seeds.addresses());
         let Some(address) = self.local_address.better_address(present, recheck, others) else {
             return;

@@ -1,12 +1,14 @@
 //! Validates and detects the address that a node advertises.
 
+use std::cell::LazyCell;
+use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use gossip_core::{Address, Instant};
 
 use crate::error::{AddressError, PlaintextCause};
-use crate::sockets::route::default_source;
+use crate::sockets::route::{default_source, is_local};
 
 /// The constructor of an error.
 type MakeError = fn(SocketAddr) -> AddressError;
@@ -88,8 +90,16 @@ impl LocalAddress {
         if self.is_explicit {
             return None;
         }
+        let is_stranded = LazyCell::new(|| current.ip().is_loopback() || !is_local(current.ip()));
         let remote = others.filter(|other| *other != current && !other.ip().is_loopback());
-        let mut sources = remote.take(MAX_ROUTE_LOOKUPS).filter_map(|other| self.source(other));
+        // Each host counts once, so that the nodes on this one do not use up the lookups.
+        let mut seen = HashSet::new();
+        let hosts = remote.filter(|other| seen.insert(other.ip())).take(MAX_ROUTE_LOOKUPS);
+        // A target on this host says nothing about the address that other hosts need: it may be on a container bridge.
+        // It only helps a node that has no usable address at all.
+        let mut sources = hosts.filter_map(|other| {
+            self.source(other).filter(|source| source.ip() != other.ip() || *is_stranded)
+        });
         let first = sources.next().filter(|first| recheck || *first != current)?;
         most_common_source(current, &Vec::from_iter(std::iter::once(first).chain(sources)))
     }
