@@ -56,6 +56,8 @@ pub(crate) enum AgentError {
          with an unused seat and an empty data directory"
     )]
     IdConflict(SocketAddr),
+    #[error("cannot restart at the new address of `interface`")]
+    Restart(#[source] io::Error),
     #[error("the node stopped unexpectedly: see the log for the cause")]
     Stopped,
 }

@@ -31,6 +31,13 @@ pub(super) fn original() -> Option<u64> {
     ORIGINAL.get().copied()
 }
 
+/// Undoes [`raise`], so that the next program in this process finds the original limit.
+pub(super) fn restore() {
+    if let current @ Some(_) = original() {
+        let _ = setrlimit(Resource::Nofile, Rlimit { current, ..getrlimit(Resource::Nofile) });
+    }
+}
+
 /// Warns if the streams of a large cluster could exhaust the limit.
 pub(super) fn check_for_streams() {
     if let Some(limit) = getrlimit(Resource::Nofile).current

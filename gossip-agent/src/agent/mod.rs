@@ -11,6 +11,7 @@ mod listeners;
 mod logs;
 mod node;
 mod reload;
+mod restart;
 #[cfg_attr(not(feature = "tls"), path = "tls/disabled.rs")]
 mod tls;
 mod tokens;
@@ -19,12 +20,15 @@ use std::fs::File;
 use std::future::pending;
 use std::io;
 use std::path::Path;
+use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use axum::serve::ListenerExt;
+use futures_util::FutureExt;
+use futures_util::future::maybe_done;
 use gossip_tokio::Report;
 use rustix::process::Signal;
 use sd_notify::NotifyState;
@@ -62,6 +66,15 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(100);
 /// Interval for polling the TLS files.
 const TLS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Interval for polling the addresses of `interface`.
+const INTERFACE_POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// What follows once the node has stopped.
+enum Next {
+    Exit,
+    Restart,
+}
+
 /// Runs an agent until it has left its cluster or is stopped.
 pub(crate) fn run(options: &AgentOptions) -> ExitCode {
     start(options).unwrap_or_else(|error| {
@@ -79,17 +92,23 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     }
     file_limit::raise();
     let format = settings.log_format;
-    let (_log, level) = Log::start(format, &settings.log_level)?;
+    let (log, level) = Log::start(format, &settings.log_level)?;
     let node = spawn_node_thread()?;
     let result = api.block_on(serve(options, settings, level, &node));
     // A health check may have left a name lookup behind, which cannot be cancelled.
     api.shutdown_timeout(SHUTDOWN_TIMEOUT);
     match result {
+        Ok(Next::Exit) => Ok(ExitCode::SUCCESS),
+        Ok(Next::Restart) => {
+            // This writes the pending log lines.
+            drop(log);
+            Err(AgentError::Restart(restart::restart()))
+        }
         Err(error) if format == LogFormat::Json => {
             tracing::error!("{}{}", Report(&error), error.advice());
             Ok(error.exit_code())
         }
-        result => result.map(|()| ExitCode::SUCCESS),
+        Err(error) => Err(error),
     }
 }
 
@@ -109,7 +128,7 @@ async fn serve(
     settings: Settings,
     level: LogLevel,
     runtime: &runtime::Handle,
-) -> Result<(), AgentError> {
+) -> Result<Next, AgentError> {
     let certificates = settings.tls().map(Certificates::load).transpose()?;
     let unix = socket::listen(&settings.socket)
         .map_err(|source| AgentError::Socket { path: settings.socket.clone(), source })?;
@@ -234,7 +253,10 @@ fn lock_data_dir(path: &Path) -> Result<Vec<File>, AgentError> {
 }
 
 /// Waits until the node has stopped. The first signal starts a graceful leave, and the second stops it immediately.
-async fn until_stopped(mut reloader: Reloader, lock: Option<Vec<File>>) -> Result<(), AgentError> {
+async fn until_stopped(
+    mut reloader: Reloader,
+    lock: Option<Vec<File>>,
+) -> Result<Next, AgentError> {
     let agent = Arc::clone(&reloader.agent);
     let mut stop_signals = Signals::new(&[Signal::TERM, Signal::INT])?;
     let mut hang_up = Signals::new(&[Signal::HUP])?;
@@ -242,6 +264,9 @@ async fn until_stopped(mut reloader: Reloader, lock: Option<Vec<File>>) -> Resul
     let mut stopped = agent.gossip.stopped();
     let mut tls_poll = interval(TLS_POLL_INTERVAL);
     tls_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut interface_poll = interval(INTERFACE_POLL_INTERVAL);
+    interface_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut has_moved = false;
     notify(&[NotifyState::Ready]);
     tracing::info!("the agent is ready for commands");
     let mut first_signal: Option<Instant> = None;
@@ -259,6 +284,15 @@ async fn until_stopped(mut reloader: Reloader, lock: Option<Vec<File>>) -> Resul
             }
             _ = tls_poll.tick(), if reloader.certificates.is_some() => {
                 reloader.poll_certificates();
+                continue;
+            }
+            _ = interface_poll.tick(), if reloader.settings.interface.is_some() => {
+                has_moved = reloader.settings.has_interface_moved();
+                if has_moved {
+                    // The node cannot leave from an address that the host has lost.
+                    tracing::warn!("restarting, because `interface` no longer has {}", reloader.settings.bind);
+                    break;
+                }
                 continue;
             }
             _ = stop_signals.recv() => {}
@@ -280,9 +314,14 @@ async fn until_stopped(mut reloader: Reloader, lock: Option<Vec<File>>) -> Resul
     agent.gossip.shutdown().await;
     // `gossip leave` has returned, so the next agent may start while the handlers finish.
     drop(lock);
-    reloader.handlers.finish(&mut stop_signals).await;
+    let mut signal = pin!(maybe_done(stop_signals.recv()));
+    reloader.handlers.finish(signal.as_mut()).await;
     if agent.is_stopping() {
-        return Ok(());
+        return Ok(Next::Exit);
+    }
+    if has_moved {
+        // The next program would never learn of a signal that has arrived meanwhile.
+        return Ok(if signal.now_or_never().is_some() { Next::Exit } else { Next::Restart });
     }
     let winner = agent.gossip.read(|node| node.conflict_winner().copied());
     Err(winner.map_or(AgentError::Stopped, AgentError::IdConflict))

@@ -74,7 +74,8 @@ impl Reloader {
 
     /// Returns the new settings, and the tag changes that apply to them.
     fn read(&self) -> Result<(Settings, TagChanges), SettingsError> {
-        let new = Settings::read(&self.options)?;
+        let mut new = Settings::read(&self.options)?;
+        new.keep_address(&self.settings);
         // Its lock waits for a save in progress.
         let file = self.agent.tags_file();
         let saved = file.as_deref().map(TagChanges::read).transpose()?;

@@ -32,8 +32,6 @@ pub(crate) enum SettingsError {
         "invalid `interface`: no address matches the name or subnet `{0}`, as in eth0 or 10.0.0.0/24; this host has {1}"
     )]
     NoInterface(String, String),
-    #[error("invalid `interface`: it matches {0}; choose one by a subnet, such as ADDRESS/32")]
-    SeveralAddresses(String),
     #[error(
         "`interface` conflicts with `advertise` and with a host in `bind`: for a port, use --bind 0.0.0.0:PORT"
     )]

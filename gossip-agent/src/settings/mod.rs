@@ -114,6 +114,7 @@ impl Settings {
         let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
         let tags = read_tags(&options.tags, file_tags.collect(), options.name, file.name)?;
         let join = addresses(options.join);
+        let join = if join.is_empty() { addresses(file.join) } else { join };
         let mode = options.seal.or(file.seal);
         let key_file = named_file("key-file", options.key_file.or(file.key_file))?;
         if mode.is_some() && key_file.is_none() {
@@ -141,7 +142,7 @@ impl Settings {
             if advertise.is_some() {
                 return Err(SettingsError::InterfaceConflict);
             }
-            bind = interface::bind_address(interface, &bind)?.to_string();
+            bind = interface::bind_address(interface, &bind, &join)?.to_string();
         }
         let cluster = first_non_empty([options.cluster, file.cluster]).unwrap_or_default();
         let mut data_dir = optional_path(options.data_dir.or(file.data_dir));
@@ -154,7 +155,7 @@ impl Settings {
             bind,
             advertise,
             interface,
-            join: if join.is_empty() { addresses(file.join) } else { join },
+            join,
             discover: options.discover.or(file.discover).unwrap_or(false),
             cluster,
             tags,

@@ -1,5 +1,6 @@
 //! `--discover` and `--interface`, on hosts in network namespaces. The tests are skipped without root.
 
+mod interface;
 mod lan;
 mod stranger;
 
@@ -269,53 +270,6 @@ fn daemon_ends_with_its_node() {
         });
     });
     wait_for("the daemon's end", || (!has_socket()).then_some(()));
-}
-
-#[test]
-fn interface_selects_the_address_and_confines_mdns() {
-    let (Some(public), Some(private)) = (Lan::new(0), Lan::new(1)) else { return };
-    let hosts = [public.host(1), public.host(2), public.host(3)];
-    let stranger = Stranger::new(&hosts[2], "eth0");
-    for (number, host) in (1..).zip(&hosts[..2]) {
-        private.attach(host, number);
-        host.run("ip route add default via 10.0.0.3");
-    }
-    let agents =
-        [hosts[0].agent(&["--interface=eth1"]), hosts[1].agent(&["--interface=10.1.0.0/16"])];
-    for (agent, address) in agents.iter().zip(["10.1.0.1:7946", "10.1.0.2:7946"]) {
-        agent.until("up", 2);
-        until_ready(agent);
-        assert_eq!(agent.get("/v1/info")["bind"], address);
-        assert_eq!(agent.address(), address);
-    }
-    assert!(stranger.has_heard_nothing());
-}
-
-#[test]
-fn interface_must_select_exactly_one_address() {
-    let Some(lan) = Lan::new(0) else { return };
-    let host = lan.host(1);
-    host.run("ip address add 10.0.1.1/24 dev eth0");
-    host.run("ip address add fd00::1/64 dev eth0 nodad");
-    let subnet = "--interface=10.0.1.0/24";
-    for (options, status, text) in [
-        (&[subnet, "--bind=[::]:7000"][..], 0, "bind       10.0.1.1:7000\n"),
-        (&["--interface=lo", "--bind=0.0.0.0"], 0, "bind       127.0.0.1:7946\n"),
-        (&["--interface=fd00::/8"], 0, "bind       [fd00::1]:7946\n"),
-        (&["--interface=eth0"], 2, "it matches 10.0.0.1 (eth0), 10.0.1.1 (eth0); choose one"),
-        (
-            &["--interface=eth7"],
-            2,
-            "`eth7`, as in eth0 or 10.0.0.0/24; this host has 127.0.0.1 (lo), 10.0.0.1 (eth0)",
-        ),
-        (&["--interface=10.2.0.0/16"], 2, "no address matches the name or subnet `10.2.0.0/16`"),
-        (&["--interface=fe80::/10"], 2, "no address matches"),
-        (&[subnet, "--bind=10.0.1.1:7000"], 2, "with a host in `bind`"),
-        (&[subnet, "--advertise=10.0.1.1"], 2, "conflicts with `advertise`"),
-    ] {
-        let (code, output) = outcome(host.command(options).arg("--check"));
-        assert!(code == status && output.contains(text), "{options:?}: {output}");
-    }
 }
 
 #[test]

@@ -23,7 +23,6 @@ use self::script::Script;
 use self::trigger::Trigger;
 use crate::settings::handler::{Handler, TriggerKind};
 use crate::state::Agent;
-use crate::supervisor::Signals;
 
 /// Timeout for one run.
 const RUN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -87,8 +86,8 @@ impl Handlers {
         command
     }
 
-    /// Waits for the handlers to drain their queues. Kills them after `SHUTDOWN_TIMEOUT`, or on another signal.
-    pub(super) async fn finish(&mut self, signals: &mut Signals) {
+    /// Waits for the handlers to drain their queues. Kills them after `SHUTDOWN_TIMEOUT`, or once `signal` is ready.
+    pub(super) async fn finish(&mut self, signal: impl Future) {
         let tasks = &mut self.tasks;
         let mut all = Box::pin(async { while tasks.join_next().await.is_some() {} });
         if tokio::time::timeout(QUIET_SHUTDOWN_WAIT, &mut all).await.is_ok() {
@@ -98,7 +97,7 @@ impl Handlers {
         tokio::select! {
             () = all => return,
             () = tokio::time::sleep(SHUTDOWN_TIMEOUT) => {}
-            _ = signals.recv() => {}
+            _ = signal => {}
         }
         for handler in self.running.iter().filter(|running| !running.is_closed()) {
             tracing::warn!(

@@ -53,8 +53,9 @@ pub(crate) struct AgentOptions {
     pub(crate) advertise: Option<String>,
     /// Network interface whose address to bind and advertise: a name such as eth1, or a subnet such as 10.0.0.0/24
     ///
-    /// Exactly one address must match at startup. A name selects IPv4 if the interface has such an address. The port
-    /// comes from --bind, which must be a wildcard such as 0.0.0.0:7946. Cannot be combined with --advertise.
+    /// If several addresses match, the agent takes the kernel's source address, and prefers IPv4. It restarts itself if
+    /// that address is replaced. The port comes from --bind, which must be a wildcard such as 0.0.0.0:7946. Cannot be
+    /// combined with --advertise.
     #[arg(long, env = "GOSSIP_INTERFACE", value_name = "NAME|SUBNET")]
     pub(crate) interface: Option<String>,
     /// Seed to join through: an address or DNS name. Can be repeated or comma-separated
