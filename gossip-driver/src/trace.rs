@@ -118,6 +118,7 @@ pub(crate) fn started(started: &Node, bound: SocketAddr, cluster: &str, seeds: &
 pub(crate) fn warning(node: NodeId, warning: &Warning) {
     match warning {
         Warning::NoSeed { .. }
+        | Warning::DiscoveryFailed { .. }
         | Warning::NoRoom { .. }
         | Warning::MessagesUnsent { .. }
         | Warning::Dropped(_)

@@ -1,11 +1,14 @@
 //! `--discover` and `--interface`, on hosts in network namespaces. The tests are skipped without root.
 
+mod hosts;
 mod interface;
 mod lan;
 mod stranger;
 
+use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::ops::Range;
+use std::process::Command;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -96,16 +99,18 @@ fn agents_with_different_encryption_keys_stay_apart() {
     let dir = tempfile::tempdir().unwrap();
     let with_key = |host: &Host, letter: &str| {
         let file = dir.path().join(letter);
-        std::fs::write(&file, format!("{}A=", letter.repeat(42))).unwrap();
+        fs::write(&file, format!("{}A=", letter.repeat(42))).unwrap();
         host.agent(&["--key-file", file.to_str().unwrap()])
     };
-    let agents = [with_key(&hosts[0], "B"), with_key(&hosts[1], "C"), hosts[2].agent(&[])];
-    agents.iter().for_each(until_ready);
-    assert_eq!(agents.each_ref().map(members), [1, 1, 1]);
+    let founder = with_key(&hosts[0], "B");
+    until_ready(&founder);
+    let agents = [founder, with_key(&hosts[1], "C"), hosts[2].agent(&[])];
     for agent in &agents {
         agent.until_problem("seed-failed", "no answer in time");
         agent.until_logged("cannot join through any seed");
     }
+    assert_eq!(agents.each_ref().map(members), [1, 1, 1]);
+    assert_eq!(agents.each_ref().map(is_ready), [true, false, false]);
 }
 
 #[test]
@@ -116,8 +121,6 @@ fn forged_answers_cause_bounded_traffic_for_a_bounded_time() {
     let near = Vec::from_iter((1..=40).map(|port| SocketAddrV4::new([10, 0, 0, 2].into(), port)));
     let victims = Vec::from_iter(near.iter().map(|address| victim(&other, *address)));
     let agent = host.agent(&[]);
-    // Readiness waits for the results of the search that follows the announcement.
-    stranger.next_ttl();
     let query = stranger.next_query();
     for (instance, address) in (0..).zip(near) {
         stranger.answer(&query, instance, address);
@@ -126,7 +129,8 @@ fn forged_answers_cause_bounded_traffic_for_a_bounded_time() {
     wait_for("the joins", || contacted().pop());
     assert!(!is_ready(&agent));
     until_ready(&agent);
-    assert_eq!(contacted().len(), 16);
+    // A search passes on one sample after each of its two queries.
+    assert!((16..=32).contains(&contacted().len()));
 
     // A lone node retries its seeds several times between two searches.
     let drain = || victims.iter().filter(|it| it.recv(&mut [0]).is_ok()).count();
@@ -202,18 +206,70 @@ fn answers_that_fill_the_cache_do_not_outlast_their_search() {
 }
 
 #[test]
-fn agent_without_a_lan_is_ready_and_joins_once_it_has_one() {
+fn agent_without_a_lan_waits_and_joins_once_it_has_one() {
     let Some(lan) = Lan::new(0) else { return };
     let [early, other] = [Host::unconnected(), lan.host(2)];
-    let _second = other.agent(&[]);
-    let start = Instant::now();
     let first = early.agent(&[]);
-    until_ready(&first);
-    // Readiness follows the second failure, after 2 s, and not the end of its backoff.
-    assert!(start.elapsed() < Duration::from_secs(6));
-    assert_eq!(first.log().matches("no LAN interface is up for 0.0.0.0:7946").count(), 1);
+    let second = other.agent(&[]);
+    until_ready(&second);
+    first.until_problem("discovery-failed", "no LAN interface is up for 0.0.0.0:7946");
+    assert!(!is_ready(&first));
+    assert_eq!(first.log().matches("no LAN interface is up").count(), 1);
     lan.attach(&early, 1);
     first.until("up", 2);
+    first.until_healthy();
+}
+
+#[test]
+fn search_without_the_port_or_the_group_is_a_problem_and_does_not_count() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2)];
+    let holder = hosts[0].enter(|| UdpSocket::bind("0.0.0.0:5353").unwrap());
+    let limit_groups = |count| {
+        hosts[1].enter(|| fs::write("/proc/sys/net/ipv4/igmp_max_memberships", count).unwrap());
+    };
+    limit_groups("0");
+    let agents = hosts.each_ref().map(|host| host.agent(&[]));
+    agents[0].until_problem("discovery-failed", "cannot open UDP port 5353");
+    agents[1].until_problem("discovery-failed", "cannot join the multicast group on eth0");
+    assert!(!agents.iter().any(is_ready));
+    drop(holder);
+    limit_groups("20");
+    for agent in &agents {
+        agent.until("up", 2);
+        agent.until_healthy();
+    }
+}
+
+#[test]
+fn search_that_a_firewall_drops_is_a_problem_and_does_not_count() {
+    let Some(lan) = Lan::new(0) else { return };
+    if let Err(error) = Command::new("nft").arg("--version").output() {
+        return eprintln!("SKIPPED: nft: {error}");
+    }
+    let host = lan.host(1);
+    host.run("nft add table ip wall");
+    host.run("nft add chain ip wall out { type filter hook output priority 0 ; }");
+    host.run("nft add rule ip wall out udp dport 5353 drop");
+    let agent = host.agent(&[]);
+    agent.until_problem("discovery-failed", "firewall");
+    assert!(!is_ready(&agent));
+    host.run("nft delete table ip wall");
+    agent.until_healthy();
+}
+
+#[test]
+fn agents_with_a_copied_data_directory_find_each_other() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2)];
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let start = |n: usize| hosts[n].agent(&["--data-dir", dirs[n].path().to_str().unwrap()]);
+    let original = start(0);
+    until_ready(&original);
+    fs::copy(dirs[0].path().join("snapshot"), dirs[1].path().join("snapshot")).unwrap();
+    let copy = start(1);
+    original.until("up", 2);
+    copy.until("up", 2);
 }
 
 #[test]

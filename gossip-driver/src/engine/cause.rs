@@ -52,6 +52,7 @@ impl State {
         if self.node.live_peer_count() == 0 && self.has_other_seeds() {
             warnings.extend(filter.join_failures(&Vec::from_iter(self.seeds.addresses())));
         }
+        warnings.extend(filter.discovery_failure.clone());
         warnings.extend(self.node.members().find_map(Warning::of_member));
         warnings
     }

@@ -78,19 +78,20 @@ impl<S> Builder<S> {
     ///
     /// The node announces its bound address as an instance of `_gossip._udp.local`, and searches for nodes with its
     /// cluster name. It uses the interface of that address, or all but loopback if the address is a wildcard. If mDNS
-    /// is unavailable, it logs a warning and retries with backoff. An [unbound](Self::unbound) node ignores this
-    /// option.
+    /// does not work, it emits [`Warning::DiscoveryFailed`](crate::Warning::DiscoveryFailed) and retries. An
+    /// [unbound](Self::unbound) node ignores this option.
     ///
-    /// An answer is only an untrusted seed: encryption still decides who joins. A search yields at most 16 seeds, all
-    /// in the node's own subnets. The node tries them for [`JoinConfig::timeout`], and searches again after that, less
-    /// often the more peers it has, so that partitions heal.
+    /// An answer is only an untrusted seed: encryption still decides who joins. A search takes 1.25 s, and yields at
+    /// most 16 seeds, all on the node's own links. A node that is not [ready](crate::Gossip::ready) searches every few
+    /// seconds. Afterwards, the members share about two searches per [`JoinConfig::reconnect_interval`], so that
+    /// partitions heal.
     ///
-    /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
-    /// which take 2.5 s, and then for its seeds. A node that finds none founds the cluster.
+    /// The node founds a cluster only after a search has succeeded, and only if every node that it found has become a
+    /// member.
     ///
     /// Requires the `mdns` feature.
     ///
-    /// [`JoinConfig::timeout`]: gossip_core::config::JoinConfig::timeout
+    /// [`JoinConfig::reconnect_interval`]: gossip_core::config::JoinConfig::reconnect_interval
     #[cfg(feature = "mdns")]
     pub fn discover(mut self) -> Self {
         self.options.discovers = true;

@@ -743,9 +743,9 @@ impl Gossip {
 
     /// Returns the warnings that still apply, for a status page.
     ///
-    /// A warning about a seed or a file is listed until the problem is resolved. The node cannot observe the end of
-    /// dropped data, rejected packets or failed connections, so it lists the latest of each kind until three times
-    /// `join.timeout` (30 s by default) have passed without another. For leases, see
+    /// A warning about a seed, discovery or a file is listed until the problem is resolved. The node cannot observe the
+    /// end of dropped data, rejected packets or failed connections, so it lists the latest of each kind until three
+    /// times `join.timeout` (30 s by default) have passed without another. For leases, see
     /// [`lease_status`](Self::lease_status).
     #[must_use]
     pub fn current_warnings(&self) -> Vec<Warning> {

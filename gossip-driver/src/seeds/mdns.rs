@@ -1,206 +1,181 @@
 //! Announces a node and finds others with mDNS (RFC 6762) and DNS-SD (RFC 6763).
 
-use std::collections::BTreeMap;
+pub(crate) mod answers;
+mod lan;
+
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use gossip_core::NodeId;
-use if_addrs::{IfAddr, Interface};
-use ipnet::IpNet;
+use if_addrs::Interface;
 use mdns_sd::{
-    Error, IfKind, IfPredicate, RecvTimeoutError, ResolvedService, Result, ServiceDaemon,
-    ServiceEvent, ServiceInfo,
+    DaemonStatus, IfKind, IfPredicate, Receiver, ServiceDaemon, ServiceEvent, ServiceInfo,
 };
+
+use self::answers::Answers;
+use self::lan::Lan;
+
+/// The time in which the answers to the first query of a search arrive.
+const FIRST_QUERY_TIME: Duration = Duration::from_millis(250);
 
 /// The duration of a search. It covers two queries, because a responder multicasts a record at most once per second
 /// (RFC 6762, section 6), and so may ignore the first.
 const SEARCH_TIME: Duration = Duration::from_millis(1_250);
 
-/// Time between two checks whether a search is cancelled.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Time between two checks for answers, and whether a search is cancelled.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// How long to wait for the daemon to stop.
+/// How long to wait for a daemon's status.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long to wait for a daemon to stop.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum number of seeds from one search.
-const MAX_SEEDS: usize = 16;
+/// Why a node cannot search.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MdnsError {
+    #[error("no LAN interface is up for {0}")]
+    NoInterface(SocketAddr),
+    #[error("cannot open UDP port 5353: {0}")]
+    Port(String),
+    #[error("cannot join the multicast group on {interface}: {reason}")]
+    Group { interface: String, reason: String },
+    #[error("this node does not even hear its own answer, so a firewall may block UDP port 5353")]
+    Unheard,
+    #[error("the mDNS thread does not respond")]
+    Stalled,
+    #[error(transparent)]
+    Daemon(#[from] mdns_sd::Error),
+}
 
-/// A running mDNS daemon for one node.
+/// A node's announcement, on the interfaces that were up when it began.
 pub(crate) struct Mdns {
-    daemon: ServiceDaemon,
+    daemons: Vec<Daemon>,
     /// The cluster's subtype of the service (RFC 6763, section 7.1), so that other clusters do not respond.
     subtype: String,
     /// The name of the instance and its host.
     name: String,
+    id: NodeId,
     bound: SocketAddr,
+    lan: Lan,
 }
 
 impl Mdns {
-    /// Starts the daemon on the interfaces at which the node listens.
-    pub(crate) fn start(cluster: &str, id: NodeId, bound: SocketAddr) -> Result<Self> {
+    /// Announces a node on the interfaces at which it listens, and responds to queries from now on.
+    pub(crate) fn announce(
+        cluster: &str,
+        id: NodeId,
+        bound: SocketAddr,
+    ) -> Result<Self, MdnsError> {
         // A hash fits in a DNS label, whatever the name is.
         let subtype = format!("_{:.16}._sub._gossip._udp.local.", NodeId::from_name(cluster));
-        let mdns = Self { daemon: ServiceDaemon::new()?, subtype, name: id.to_string(), bound };
-        let unused = IfPredicate::new(move |interface| !is_used(interface, bound));
-        mdns.daemon.disable_interface(IfKind::Predicate(unused))?;
-        Ok(mdns)
-    }
-
-    /// Announces the node, and responds to queries from now on.
-    pub(crate) fn announce(&self) -> Result<()> {
-        let host = format!("{}.local.", self.name);
-        let mut service =
-            ServiceInfo::new(&self.subtype, &self.name, &host, (), self.bound.port(), None)?;
-        // Ids are unique, so probing for a name conflict would only delay the announcement (RFC 6762, section 8.1).
+        // A copy of a data directory has the same id, and must not take this node's answers for its own.
+        let name = format!("{id}-{:08x}", RandomState::new().hash_one(()) as u32);
+        let host = format!("{name}.local.");
+        let mut service = ServiceInfo::new(&subtype, &name, &host, (), bound.port(), None)?;
+        // The name is unique, so probing for a conflict would only delay the announcement (RFC 6762, section 8.1).
         service.set_requires_probe(false);
-        self.daemon.register(service.enable_addr_auto())
+        let service = service.enable_addr_auto();
+        let lan = Lan::of(bound);
+        let daemons = lan.groups().into_iter().map(|group| Daemon::start(group, service.clone()));
+        let daemons = daemons.collect::<Result<Vec<_>, _>>()?;
+        if daemons.is_empty() {
+            return Err(MdnsError::NoInterface(bound));
+        }
+        Ok(Self { daemons, subtype, name, id, bound, lan })
     }
 
-    /// Searches for [`SEARCH_TIME`], unless it is cancelled. Returns a sample of the nodes that responded.
-    pub(crate) fn search(&self, is_cancelled: impl Fn() -> bool) -> Result<Vec<SocketAddr>> {
-        let mut sample = Sample::new(&self.name, self.subnets()?);
-        let events = self.daemon.browse(&self.subtype)?;
+    /// Returns whether the announcement has this id, and the host's present addresses.
+    pub(crate) fn is_current(&self, id: NodeId) -> bool {
+        self.id == id && self.lan == Lan::of(self.bound)
+    }
+
+    /// Fails unless answers can arrive on every interface.
+    pub(crate) fn check(&self) -> Result<(), MdnsError> {
+        self.daemons.iter().try_for_each(Daemon::check)
+    }
+
+    /// Searches for [`SEARCH_TIME`], and shows the answers to the first query to `on_first`.
+    ///
+    /// The result is incomplete if the search is cancelled.
+    pub(crate) fn search(
+        &self,
+        is_cancelled: impl Fn() -> bool,
+        on_first: impl FnOnce(&Answers<'_>),
+    ) -> Result<Answers<'_>, MdnsError> {
+        let browse = |daemon: &Daemon| daemon.handle.browse(&self.subtype);
+        let channels = self.daemons.iter().map(browse).collect::<Result<Vec<_>, _>>()?;
         let start = Instant::now();
-        while start.elapsed() < SEARCH_TIME && !is_cancelled() {
-            match events.recv_timeout(POLL_INTERVAL) {
-                Ok(ServiceEvent::ServiceResolved(service)) => sample.insert(&service),
-                // The daemon drops a subscriber that lags behind a flood.
-                Err(RecvTimeoutError::Disconnected) => break,
-                _ => {}
+        let listen = |answers: &mut Answers<'_>, until| {
+            while start.elapsed() < until && !is_cancelled() {
+                thread::park_timeout(POLL_INTERVAL);
+                for event in channels.iter().flat_map(Receiver::drain) {
+                    if let ServiceEvent::ServiceResolved(service) = event {
+                        answers.insert(&service);
+                    }
+                }
             }
+        };
+        let mut answers = Answers::new(&self.name, &self.lan);
+        listen(&mut answers, FIRST_QUERY_TIME);
+        on_first(&answers);
+        listen(&mut answers, SEARCH_TIME);
+        for daemon in &self.daemons {
+            // This also evicts the answers from the cache, so that the next search sees no stale ones.
+            daemon.handle.stop_browse(&self.subtype)?;
         }
-        // This also evicts the answers from the cache, so that the next search sees no stale ones.
-        self.daemon.stop_browse(&self.subtype)?;
-        Ok(sample.into_seeds())
-    }
-
-    /// Returns the subnets of the interfaces in use, or fails if there are none.
-    fn subnets(&self) -> Result<Vec<IpNet>> {
-        let mut subnets = Vec::new();
-        for interface in if_addrs::get_if_addrs().unwrap_or_default() {
-            let prefix = match &interface.addr {
-                IfAddr::V4(address) => address.prefixlen,
-                IfAddr::V6(address) => address.prefixlen,
-            };
-            if is_used(&interface, self.bound) {
-                subnets.extend(IpNet::new(interface.ip(), prefix));
-            }
-        }
-        if subnets.is_empty() {
-            return Err(Error::Msg(format!("no LAN interface is up for {}", self.bound)));
-        }
-        Ok(subnets)
+        // The daemon hides errors in sending, but the system loops each multicast that has gone out back to this node.
+        if answers.has_any() { Ok(answers) } else { Err(MdnsError::Unheard) }
     }
 }
 
-impl Drop for Mdns {
+/// A running mDNS daemon for some of the host's addresses.
+struct Daemon {
+    handle: ServiceDaemon,
+    addresses: Vec<Interface>,
+}
+
+impl Daemon {
+    fn start(addresses: Vec<Interface>, service: ServiceInfo) -> Result<Self, MdnsError> {
+        // The daemon fails to start only if it has no socket for either IP version.
+        let handle = ServiceDaemon::new().map_err(|error| MdnsError::Port(error.to_string()))?;
+        let daemon = Self { handle, addresses: addresses.clone() };
+        let unused = IfPredicate::new(move |address| !addresses.contains(address));
+        daemon.handle.disable_interface(IfKind::Predicate(unused))?;
+        daemon.handle.register(service)?;
+        Ok(daemon)
+    }
+
+    /// Fails unless the daemon has a socket and a group membership for each address.
+    fn check(&self) -> Result<(), MdnsError> {
+        let status = self.handle.status()?.recv_timeout(STATUS_TIMEOUT);
+        let Ok(DaemonStatus::Running(state)) = status else { return Err(MdnsError::Stalled) };
+        for address in &self.addresses {
+            let enabled = state.enabled_intfs().iter().find(|it| Some(it.index()) == address.index);
+            let (socket, membership) = if address.ip().is_ipv4() {
+                (state.ipv4_socket(), enabled.and_then(|it| it.ipv4()))
+            } else {
+                (state.ipv6_socket(), enabled.and_then(|it| it.ipv6()))
+            };
+            if let Some(reason) = socket.bind_error() {
+                return Err(MdnsError::Port(reason.into()));
+            }
+            if let Some(reason) = membership.map_or(Some("it is not up"), |it| it.join_error()) {
+                let interface = address.name.clone();
+                return Err(MdnsError::Group { interface, reason: reason.into() });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Daemon {
     /// Waits until the daemon has sent its goodbye (RFC 6762, section 10.1), because the process may be about to exit.
     fn drop(&mut self) {
-        if let Ok(stopped) = self.daemon.shutdown() {
+        if let Ok(stopped) = self.handle.shutdown() {
             let _ = stopped.recv_timeout(SHUTDOWN_TIMEOUT);
-        }
-    }
-}
-
-/// Up to [`MAX_SEEDS`] of the answers to one search.
-///
-/// The sample is random, so that forged answers cannot displace the same members each time, and a large cluster
-/// shares the joins.
-struct Sample<'a> {
-    own_name: &'a str,
-    subnets: Vec<IpNet>,
-    order: RandomState,
-    /// The address of each instance, by the hash of its name.
-    seeds: BTreeMap<u64, SocketAddr>,
-}
-
-impl<'a> Sample<'a> {
-    fn new(own_name: &'a str, subnets: Vec<IpNet>) -> Self {
-        Self { own_name, subnets, order: RandomState::new(), seeds: BTreeMap::new() }
-    }
-
-    fn insert(&mut self, service: &ResolvedService) {
-        // A forged answer must not direct traffic beyond the LAN. IPv4 sorts first.
-        let ips = service.addresses.iter().map(|ip| ip.to_ip_addr());
-        let ip = ips.filter(|ip| self.subnets.iter().any(|subnet| subnet.contains(ip))).min();
-        // The node hears itself, at an address that it may not advertise.
-        if let Some(ip) = ip
-            && !service.fullname.starts_with(self.own_name)
-        {
-            let rank = self.order.hash_one(&service.fullname);
-            self.seeds.insert(rank, SocketAddr::new(ip, service.port));
-        }
-        if self.seeds.len() > MAX_SEEDS {
-            self.seeds.pop_last();
-        }
-    }
-
-    fn into_seeds(self) -> Vec<SocketAddr> {
-        let mut seeds = Vec::from_iter(self.seeds.into_values());
-        seeds.sort();
-        seeds.dedup();
-        seeds
-    }
-}
-
-/// Returns whether a node that is bound to `bound` uses an interface's address for mDNS.
-fn is_used(interface: &Interface, bound: SocketAddr) -> bool {
-    let ip = interface.ip();
-    let is_bound = if bound.ip().is_unspecified() {
-        // Only `[::]` has both IP versions. A node cannot advertise a link-local IPv6 address.
-        !ip.is_loopback() && (ip.is_ipv4() || (bound.is_ipv6() && !interface.is_link_local()))
-    } else {
-        ip == bound.ip()
-    };
-    // The daemon skips tunnels.
-    is_bound && interface.is_oper_up() && !interface.is_p2p()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use proptest::collection::vec;
-    use proptest::prelude::*;
-    use proptest::sample::subsequence;
-
-    use super::*;
-
-    const OWN_NAME: &str = "0123456789abcdef";
-    const SUBNETS: [&str; 2] = ["10.0.0.1/24", "fd00::1/64"];
-    /// Addresses in the subnets, the preferred one first.
-    const NEAR: &[&str] = &["10.0.0.2", "10.0.0.3", "fd00::2"];
-    const FAR: &[&str] = &["0.0.0.0", "10.0.1.2", "127.0.0.1", "::ffff:10.0.0.2", "fe80::2"];
-
-    proptest! {
-        #[test]
-        fn any_answers_yield_a_bounded_sample_of_peers_on_the_lan(
-            answers in vec((
-                prop_oneof![1 => OWN_NAME, 1 => "[ab]", 4 => "(?s).{0,8}"],
-                subsequence(NEAR, 0..3),
-                subsequence(FAR, 0..3),
-                prop_oneof![Just(7946), any::<u16>()],
-            ), 0..4 * MAX_SEEDS),
-        ) {
-            let mut sample = Sample::new(OWN_NAME, SUBNETS.map(|it| it.parse().unwrap()).into());
-            let mut peers = BTreeMap::new();
-            for (name, near, far, port) in answers {
-                let ips = [&near[..], &far[..]].concat();
-                let service = ServiceInfo::new("_gossip._udp.local.", &name, "host.local.", &ips[..], port, None)?;
-                sample.insert(&service.as_resolved_service());
-                if name != OWN_NAME && !near.is_empty() {
-                    peers.insert(name, SocketAddr::new(near[0].parse()?, port));
-                }
-                prop_assert_eq!(sample.seeds.len(), peers.len().min(MAX_SEEDS));
-            }
-
-            let seeds = sample.into_seeds();
-            let valid = BTreeSet::from_iter(peers.values().copied());
-            prop_assert!(seeds.iter().all(|seed| valid.contains(seed)));
-            if peers.len() <= MAX_SEEDS {
-                prop_assert_eq!(seeds, Vec::from_iter(valid));
-            }
         }
     }
 }

@@ -14,6 +14,23 @@ pub(crate) fn default_source(to: SocketAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
+/// Returns the source address for a destination that the system reaches without a router.
+#[cfg(all(feature = "mdns", target_os = "linux"))]
+pub(crate) fn on_link_source(to: Ipv4Addr) -> Option<IpAddr> {
+    use nix::sys::socket::{setsockopt, sockopt};
+
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    setsockopt(&socket, sockopt::DontRoute, &true).ok()?;
+    socket.connect((to, mdns_sd::MDNS_PORT)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
+
+/// Only Linux is known to apply `SO_DONTROUTE` when a socket connects.
+#[cfg(all(feature = "mdns", not(target_os = "linux")))]
+pub(crate) fn on_link_source(_: Ipv4Addr) -> Option<IpAddr> {
+    None
+}
+
 /// Returns whether this host has an address.
 pub(crate) fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()

@@ -41,6 +41,8 @@ pub(crate) enum Side {
 pub(crate) struct WarningFilter {
     seeds: BoundedMap<SocketAddr, JoinError>,
     names: BoundedMap<String, String>,
+    /// The warning about discovery, as long as it applies.
+    pub(crate) discovery_failure: Option<Warning>,
     /// The files whose last write failed, with the reason.
     files: BoundedMap<PathBuf, String>,
     /// The hubs that had no free slot for this swarm member, and whether it has warned about that.
@@ -97,6 +99,14 @@ impl WarningFilter {
         let warning = Warning::NoSeed { seeds };
         self.remember(now, warning.clone());
         is_new.then_some(warning)
+    }
+
+    /// Records the state of discovery. Returns the warning about a failure, if it is new.
+    #[cfg(feature = "mdns")]
+    pub(crate) fn on_discovery(&mut self, failure: Option<String>) -> Option<Warning> {
+        let warning = failure.map(|reason| Warning::DiscoveryFailed { reason });
+        let known = std::mem::replace(&mut self.discovery_failure, warning.clone());
+        warning.filter(|warning| known.as_ref() != Some(warning))
     }
 
     /// Returns whether the last join through a seed got no response.

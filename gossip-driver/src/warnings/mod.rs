@@ -38,6 +38,13 @@ pub enum Warning {
         /// The reason.
         reason: String,
     },
+    /// The node cannot search the LAN with mDNS, or is alone and cannot use any of the answers.
+    ///
+    /// It keeps trying. Until a search has succeeded, it does not found a cluster.
+    DiscoveryFailed {
+        /// The reason.
+        reason: String,
+    },
     /// Packets are arriving from a node in another cluster. Its cluster name or seeds may be wrong.
     OtherCluster {
         /// The sender's address.
@@ -148,6 +155,7 @@ impl Display for Warning {
             Self::Unresolved { seed, reason } => {
                 write!(f, "cannot resolve seed `{seed}`: {reason}")
             }
+            Self::DiscoveryFailed { reason } => write!(f, "mDNS discovery failed: {reason}"),
             Self::OtherCluster { from } => {
                 write!(f, "ignoring packets from {from}: it belongs to another cluster")
             }

@@ -79,8 +79,8 @@ pub(crate) struct AgentOptions {
     pub(crate) join: Vec<String>,
     /// Find seeds with the same --cluster on the LAN, by mDNS
     ///
-    /// mDNS uses UDP port 5353, on the interfaces that --bind or --interface selects. An agent that finds no seed
-    /// within 2.5s founds the cluster.
+    /// mDNS uses UDP port 5353, on the interfaces that --bind or --interface selects. An agent founds the cluster
+    /// only after a search has succeeded, and only if every agent that it found has become a member.
     #[arg(long, env = "GOSSIP_DISCOVER")]
     pub(crate) discover: Option<bool>,
     /// Cluster name, empty by default. Nodes ignore traffic from other clusters

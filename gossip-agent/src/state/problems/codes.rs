@@ -3,7 +3,7 @@
 /// Each code, and the next step for an operator. Alerts match on a code, so it never changes.
 ///
 /// Problems are listed in this order, in which those that can cause others come first.
-pub(super) const CODES: [(&str, &str); 21] = [
+pub(super) const CODES: [(&str, &str); 22] = [
     ("wrong-cluster", "compare `cluster` and `key-file` with those of the seed"),
     ("outdated-member", "bring every member to 0.1.4 before any of them runs a later release"),
     (
@@ -18,6 +18,10 @@ pub(super) const CODES: [(&str, &str); 21] = [
     (
         "out-of-files",
         "raise the open-file limit of the shell or the systemd unit, and restart the agent",
+    ),
+    (
+        "discovery-failed",
+        "bring the LAN interface up and allow UDP port 5353 on it, or name the seeds with `join`",
     ),
     (
         "seed-failed",

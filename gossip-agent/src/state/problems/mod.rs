@@ -50,6 +50,7 @@ fn code_of(warning: &Warning) -> &'static str {
             "wrong-cluster"
         }
         Warning::NoSeed { .. } | Warning::Unresolved { .. } => "seed-failed",
+        Warning::DiscoveryFailed { .. } => "discovery-failed",
         Warning::NotDialed { .. } => "unreachable-address",
         Warning::ConnectionRefused { .. } => "connection-rejected",
         Warning::OutdatedMember { .. } => "outdated-member",
