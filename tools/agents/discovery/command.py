@@ -11,11 +11,12 @@ from ..testbed.scenarios import add_scenario_arguments, run_scenarios
 from .haproxy import haproxy
 from .idle import idle
 from .mdns import mdns
+from .merge import merge
 from .openapi import openapi
 from .prometheus import prometheus
 
 # Fastest scenarios first.
-SCENARIOS = openapi, mdns, prometheus, haproxy, idle
+SCENARIOS = openapi, mdns, prometheus, merge, haproxy, idle
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
