@@ -127,7 +127,8 @@ fn node_on_all_addresses_follows_its_route(adapter: Start) {
     assert!(node.local().address().ip().is_loopback(), "there is no other address");
     ip("address add 10.9.0.1/24 dev lo");
     let seed = Builder::new("10.9.0.1:7947", adapter).insecure().start().expect("a node starts");
-    for address in ["10.9.0.1:7946", "10.9.0.2:7946"] {
+    // A source that is the seed's own address would reveal a seed on this host, which has no say.
+    for address in ["10.9.0.2:7946", "10.9.0.3:7946"] {
         let address: SocketAddr = address.parse().expect("it is an address");
         ip(&format!("route replace table local local 10.9.0.1 dev lo src {}", address.ip()));
         let id = node.id();
