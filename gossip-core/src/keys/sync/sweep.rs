@@ -3,10 +3,8 @@
 //! Two busy stores are never equal as a whole. A sweep therefore descends the Merkle trie, and checks off each subtree
 //! that is equal at some moment. It never revisits such a subtree, so later writes there add no work.
 //!
-//! 1. The node asks the peer to *describe* some subtrees. The request is an ordinary anti-entropy message with inverted
-//!    digests, so that the peer finds a difference in each of them.
-//! 2. The peer describes a large subtree by the digests of its 16 children, and the sweep descends into those that
-//!    differ. It describes a small subtree by a *list* of short ids and sync versions.
+//! 1. The node asks the peer to [describe](crate::membership::repair::branches) some subtrees.
+//! 2. It descends into the children whose digests differ, until the peer lists its short ids and sync versions.
 //! 3. For each key that differs, the node sends its record, if the key is shared or its own, and then a want. The key
 //!    is complete once the peer sends at least this node's version, or lists an equal one.
 //!
@@ -26,6 +24,7 @@ use crate::keys::context::StoreContext;
 use crate::keys::message::KeyRecord;
 use crate::keys::store::{Scope, Store, WriterId};
 use crate::keys::transfer::BULK_THRESHOLD;
+use crate::membership::repair::branches::{ALL_CHILDREN, Branches};
 use crate::membership::repair::encode::LIST_THRESHOLD;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
@@ -35,13 +34,6 @@ use crate::util::small_vec;
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::keys::Import;
 use crate::{Address, Instant, NodeId};
-
-/// Maximum number of describe requests in flight. Each has up to 16 replies.
-const WINDOW: usize = 4;
-
-/// Number of pending branches at which a sweep ignores further replies. It descends depth-first, so only a malicious
-/// peer can reach this limit.
-const MAX_BRANCHES: usize = 1_024;
 
 /// Number of pending keys at which a sweep ignores further lists. It stops sending requests at a quarter of that.
 const MAX_KEYS: usize = 256;
@@ -55,23 +47,11 @@ const MAX_RECHECKED: usize = 16;
 /// Number of repair intervals that a sweep may take.
 const DEADLINE_INTERVALS: u32 = 300;
 
-/// The bit mask of all 16 children of a prefix.
-const ALL_CHILDREN: u16 = u16::MAX;
-
 /// The fields that order two records of a key: stamp, writer and tombstone flag.
 type Version = (u64, ShortId, bool);
 
 /// No record reaches this version. Keys that share a short id are completed only by equal lists.
 const UNREACHABLE: Version = (u64::MAX, ShortId(u32::MAX), true);
-
-/// A trie node with children that the peer has yet to describe.
-#[derive(Clone, Copy, Debug)]
-struct Branch {
-    parent: Prefix,
-    /// One bit per pending child.
-    digits: u16,
-    is_requested: bool,
-}
 
 /// A key that differs.
 #[derive(Clone, Copy, Debug)]
@@ -114,8 +94,7 @@ pub(super) struct Sweep {
     /// Whether the peer gets the keys that it lacks entirely. Otherwise it must fetch them itself.
     pub(super) pushes: bool,
     pub(super) stall_cause: StallCause,
-    /// The stack of the depth-first descent.
-    branches: Vec<Branch>,
+    branches: Branches,
     /// The keys that are being exchanged, sorted by short id.
     keys: Vec<Difference>,
 }
@@ -123,17 +102,15 @@ pub(super) struct Sweep {
 impl Sweep {
     pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_one_way: bool) -> Self {
         let deadline = cx.now + cx.config.repair.interval * DEADLINE_INTERVALS;
-        let mut sweep = Self {
+        Self {
             with,
             deadline,
             is_one_way,
             pushes: true,
             stall_cause: StallCause::Silent,
-            branches: Vec::new(),
+            branches: Branches::new(),
             keys: Vec::new(),
-        };
-        sweep.descend(Prefix::ROOT, ALL_CHILDREN);
-        sweep
+        }
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -161,29 +138,21 @@ impl Sweep {
 
     /// Sends describe requests for the deepest branches, as far as the window allows.
     pub(super) fn request_branches<A>(&mut self, cx: &mut StoreContext<'_, A>, is_retry: bool) {
-        if self.keys.len() > MAX_KEYS / 4 {
-            return;
-        }
-        let room = WINDOW - self.branches.iter().filter(|branch| branch.is_requested).count();
-        for branch in
-            self.branches.iter_mut().rev().filter(|branch| !branch.is_requested).take(room)
-        {
-            branch.is_requested = true;
-            cx.send(self.with, digest_request(branch.parent, branch.digits, is_retry));
+        if self.keys.len() <= MAX_KEYS / 4 {
+            self.branches.request(cx, Set::Keys, self.with, is_retry);
         }
     }
 
     /// Retransmits all unanswered requests.
     pub(super) fn retry<A>(&mut self, cx: &mut StoreContext<'_, A>) {
-        for branch in &mut self.branches {
-            branch.is_requested = false;
-        }
+        self.branches.on_timeout();
         self.request_branches(cx, true);
         exchange_keys(cx, self.with, &self.keys);
         // The peer sends no record for a key that has expired or that it refused, so request a list too.
         for key in self.keys.iter().take(MAX_RECHECKED) {
             if let Some((parent, digit)) = Prefix::of(key.short).split() {
-                cx.send(self.with, digest_request(parent, 1 << digit, false));
+                let content = Content::Describe { parent, digits: 1 << digit, is_padded: false };
+                cx.send(self.with, RepairDraft { set: Set::Keys, content });
             }
         }
     }
@@ -214,7 +183,7 @@ impl Sweep {
     /// Descends into the children whose digests differ. Returns `false` if the sweep did not expect these digests.
     pub(super) fn on_digests(&mut self, store: &Store, digests: &Digests) -> bool {
         let prefix = Prefix::new(digests.first.0, digests.digits);
-        if !self.mark_described(prefix) {
+        if !self.branches.check_off(prefix) {
             return false;
         }
         let ours = store.records.digests(prefix);
@@ -226,7 +195,7 @@ impl Sweep {
                 differing |= 1 << digit;
             }
         }
-        self.descend(prefix, differing);
+        self.branches.descend(prefix, differing);
         true
     }
 
@@ -253,18 +222,16 @@ impl Sweep {
         }
         if self.keys.len() >= MAX_KEYS {
             // Request the list again when the backlog has shrunk.
-            let (branch, _) = self.branch(prefix)?;
-            branch.is_requested = false;
-            return Some(Progress::Unchanged);
+            return self.branches.postpone(prefix).then_some(Progress::Unchanged);
         }
-        if !self.mark_described(prefix) {
+        if !self.branches.check_off(prefix) {
             return None;
         }
         if !self.pushes && list.iter().next().is_none() {
             return Some(Progress::Advanced);
         }
         if cx.store.view().count(prefix) > MAX_LISTED {
-            self.descend(prefix, ALL_CHILDREN);
+            self.branches.descend(prefix, ALL_CHILDREN);
         } else {
             self.exchange_differences(cx, list);
         }
@@ -378,39 +345,10 @@ impl Sweep {
     fn find(&self, short: ShortId) -> Result<usize, usize> {
         self.keys.binary_search_by_key(&short, |key| key.short)
     }
-
-    fn descend(&mut self, parent: Prefix, digits: u16) {
-        if digits != 0 {
-            self.branches.push(Branch { parent, digits, is_requested: false });
-        }
-    }
-
-    /// Returns the branch in which a prefix is pending, and the prefix's bit in it.
-    fn branch(&mut self, prefix: Prefix) -> Option<(&mut Branch, u16)> {
-        let (parent, digit) = prefix.split()?;
-        let branch = self.branches.iter_mut().rev().find(|branch| branch.parent == parent)?;
-        let bit = 1 << digit;
-        (branch.digits & bit != 0).then_some((branch, bit))
-    }
-
-    /// Checks off a prefix that the peer has described. Returns `false` if the description must be ignored.
-    fn mark_described(&mut self, prefix: Prefix) -> bool {
-        if self.branches.len() >= MAX_BRANCHES {
-            return false;
-        }
-        let Some((branch, bit)) = self.branch(prefix) else { return false };
-        branch.digits &= !bit;
-        self.branches.retain(|branch| branch.digits != 0);
-        true
-    }
 }
 
 fn version(record: &KeyRecord<'_>) -> Version {
     (record.stamp, record.writer.short(), record.deleted)
-}
-
-fn digest_request(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
-    RepairDraft { set: Set::Keys, content: Content::Describe { parent, digits, is_padded } }
 }
 
 /// Pushes this node's records, and then requests the peer's. The replies double as acks for the push.

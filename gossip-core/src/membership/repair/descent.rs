@@ -78,14 +78,20 @@ impl Difference {
             return (0, 0);
         }
         let prefix = Prefix::new(digests.first.0, digests.digits);
-        let ours = view.digests(prefix);
-        let theirs = digests.digests.map(u32::from_le_bytes);
-        let mut prefixes = prefix.children(bits(|digit| ours[digit] != theirs[digit]));
+        let mut prefixes = prefix.children(digests.differing(view));
         let left_out = prefixes.len().saturating_sub(max);
         prefixes.truncate(max);
         let found = prefixes.len();
         self.prefixes.extend_from_slice_copy(&prefixes);
         (found, left_out)
+    }
+}
+
+impl Digests {
+    /// Returns the children in which a set differs from the sender's, one bit per digit.
+    pub(crate) fn differing(&self, view: View<'_>) -> u16 {
+        let ours = view.digests(Prefix::new(self.first.0, self.digits));
+        bits(|digit| ours[digit].to_le_bytes() != self.digests[digit])
     }
 }
 

@@ -12,6 +12,7 @@
 //! Anti-entropy over UDP is limited to `repair.bytes_per_second`, with a burst of a quarter of a second. Destinations
 //! take turns, so a peer that requests endlessly cannot starve a newcomer.
 
+pub(crate) mod branches;
 mod descent;
 pub(crate) mod encode;
 pub(crate) mod message;
