@@ -391,7 +391,8 @@ pub struct RepairConfig {
 pub struct JoinConfig {
     /// How long a [join](crate::Node::join) waits for its seeds to respond. Range: 10 ms to 1 h.
     ///
-    /// It also bounds how long a seed that is still joining keeps a node from [catching up](crate::Keys::is_caught_up).
+    /// Half of it is the delay before nodes [found a cluster](crate::Readiness). In that time, an existing cluster must
+    /// suspect a seed that was replaced, and call it, so keep it above six probe intervals.
     ///
     /// Presets: LAN 10 s, WAN 30 s, local 3 s.
     pub timeout: Duration,
@@ -562,7 +563,7 @@ impl Config {
     ///
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 20 to 150 ms:
     ///
-    /// - in a cluster of 5: median 17.4 s, worst 29.1 s;
+    /// - in a cluster of 5: median 17.6 s, worst 28.9 s;
     /// - in a cluster of 20: median 17.2 s, worst 27.0 s.
     #[must_use]
     pub const fn wan() -> Self {

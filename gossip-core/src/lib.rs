@@ -190,6 +190,7 @@ pub use keys::sync::Barrier;
 pub use member::tags::Tags;
 pub use member::{Changes, Member, Status};
 pub use membership::direct::send::Delivery;
+pub use membership::readiness::{Readiness, SearchCause};
 pub use node::keys::{Keys, Value};
 pub use node::owners::Owners;
 pub use node::{Local, Node, NodeBuilder};

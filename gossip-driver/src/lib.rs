@@ -89,8 +89,8 @@ pub use events::{Event, Events, JoinEvent, MemberEvent, Update, Warning};
 pub use fence::Fence;
 pub use gossip_core::events::DetectorEvent;
 pub use gossip_core::{
-    CommandError, Config, Delivery, KeyRing, MessageEvent, NodeId, Scope, SealKey, Status, Suite,
-    Tags,
+    CommandError, Config, Delivery, KeyRing, MessageEvent, NodeId, Readiness, Scope, SealKey,
+    SearchCause, Status, Suite, Tags,
 };
 pub use keys::Keys;
 pub use members::{Member, Node};

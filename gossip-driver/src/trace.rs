@@ -58,7 +58,12 @@ pub(crate) enum Entry {
     NotReady(NotReadyCause),
     ReadyLate,
     IsolationCause(NotReadyCause),
-    NoBackend(SocketAddr),
+    /// The node is ready, through a ready member.
+    Joined,
+    /// The node is ready without one.
+    Founded {
+        is_discovering: bool,
+    },
 }
 
 impl Entry {
@@ -90,11 +95,11 @@ impl Entry {
             Self::NotReady(cause) => warn!(%node, "not ready in time: {cause}"),
             Self::ReadyLate => info!(%node, "the node is ready now"),
             Self::IsolationCause(cause) => warn!(%node, "{cause}"),
-            Self::NoBackend(seed) => warn!(
+            Self::Joined => info!(%node, "joined the cluster"),
+            Self::Founded { is_discovering: false } => info!(%node, "started the cluster"),
+            Self::Founded { is_discovering: true } => info!(
                 %node,
-                "joins through the seed {seed} have failed, so this node may found a second \
-                 cluster: if it is a load balancer, check that it forwards TCP, and that its \
-                 backends have the same cluster name and encryption key"
+                "started the cluster: if it exists already, check that UDP port 5353 is open for mDNS"
             ),
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");

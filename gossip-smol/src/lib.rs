@@ -69,9 +69,9 @@ use gossip_driver::adapter::{Driven, Prepared};
 pub use gossip_driver::{
     CommandError, Config, Delivery, DetectorEvent, Error, Event, Events, Fence, Gossip, JoinEvent,
     KeyRing, Keys, Member, MemberEvent, MessageEvent, Node, NodeId, Options, Pending, Query,
-    Report, Scope, Seal, SealKey, Status, Subscription, Suite, Swarm, Tags, TopicHandle,
-    TopicUpdate, Update, Warning, Watch, config, direct, error, events, fence, files, generate_key,
-    keys, lease, members, metrics, queries, seal, seeds, swarm, topics,
+    Readiness, Report, Scope, Seal, SealKey, SearchCause, Status, Subscription, Suite, Swarm, Tags,
+    TopicHandle, TopicUpdate, Update, Warning, Watch, config, direct, error, events, fence, files,
+    generate_key, keys, lease, members, metrics, queries, seal, seeds, swarm, topics,
 };
 
 /// A builder for a node that runs on any executor.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use gossip_tokio::Report;
+use gossip_tokio::{Node, Readiness, Report};
 use tokio::time::timeout;
 
 use super::error::{ApiError, ApiResult};
@@ -20,6 +20,9 @@ pub(super) async fn until_safe(agent: &Agent) -> ApiResult<()> {
             Ok(result) => result.map_err(|error| unsafe_change(&Report(&*error).to_string())),
             Err(_) => Err(unsafe_change(&format!("the disk has not responded within {TIMEOUT:?}"))),
         };
+    }
+    if agent.gossip.read(Node::readiness) != Readiness::Ready {
+        return Err(unsafe_change("this agent is ephemeral, and not ready"));
     }
     let reason = match timeout(TIMEOUT, keys.replicated()).await {
         Ok(true) => return Ok(()),

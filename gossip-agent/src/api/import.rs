@@ -24,8 +24,8 @@ const STATUS_DELAY: Duration = durability::TIMEOUT.saturating_add(Duration::from
 
 /// Import shared keys
 ///
-/// Writes nothing unless all keys are valid and fit within this agent's limits. Wait until the agent is ready, because
-/// keys that it has yet to receive are not counted. The body can be up to 2 GiB, or more if the limits are raised.
+/// Writes nothing unless all keys are valid and fit within this agent's limits. The body can be
+/// up to 2 GiB, or more if the limits are raised.
 ///
 /// Streams the progress, and ends with the number of all keys once they are safe, as for a single write. Otherwise it
 /// ends with an error, even for invalid JSON. The import continues if the client disconnects.

@@ -3,11 +3,11 @@
 use std::future::ready;
 use std::time::Duration;
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::header::{IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use axum::{Extension, Json};
 use futures_util::StreamExt;
 use gossip_core::Instant;
 use gossip_tokio::keys::KeyChange;
@@ -17,6 +17,7 @@ use utoipa::IntoParams;
 
 use super::durability::until_safe;
 use super::error::{ApiError, ApiResult};
+use super::gate::Stale;
 use super::input::{AgentState, Name, Options, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
@@ -71,6 +72,10 @@ pub(super) struct Write {
     own: bool,
     /// TTL in milliseconds, at least 1. Ignored by `DELETE`.
     ttl_ms: Option<u64>,
+    /// Write a default, which applies only if the shared key is absent, and loses to every other write. Not for
+    /// `DELETE`.
+    #[serde(default)]
+    default: bool,
 }
 
 impl Write {
@@ -147,6 +152,12 @@ pub(super) async fn set(
     refuse_conditions(&headers)?;
     let keys = agent.gossip.keys();
     let written = match write.ttl_ms {
+        None if write.default && !write.own => keys.set_default(&key, &value).map(drop),
+        _ if write.default => {
+            return Err(ApiError::bad_request(
+                "a default is a shared key without a TTL: remove `own` and `ttl_ms`",
+            ));
+        }
         Some(0) => return Err(ApiError::bad_request("ttl_ms must be at least 1")),
         Some(ttl) => keys.set_for(write.scope(), &key, &value, Duration::from_millis(ttl)),
         None => keys.set(write.scope(), &key, &value),
@@ -172,6 +183,9 @@ pub(super) async fn remove(
     headers: HeaderMap,
 ) -> ApiResult<StatusCode> {
     refuse_conditions(&headers)?;
+    if write.default {
+        return Err(ApiError::bad_request("`default` applies only to a write"));
+    }
     let removed = agent.gossip.keys().remove(write.scope(), &key)?;
     // A missing key waits too, because a retried removal must not report it as gone before that is safe.
     if !write.own {
@@ -193,9 +207,11 @@ pub(super) async fn remove(
 pub(super) async fn watch(
     State(agent): AgentState,
     Options(Prefix { prefix }): Options<Prefix>,
+    stale: Option<Extension<Stale>>,
 ) -> ApiResult<Response> {
     let permit = permit(&agent)?;
-    let changes = agent.gossip.keys().watch(prefix);
+    let keys = agent.gossip.keys();
+    let changes = if stale.is_some() { keys.watch_stale(prefix) } else { keys.watch(prefix) };
     let changes = changes.filter_map(move |change| ready(describe_change(&agent, change)));
     Ok(serve(permit, changes))
 }

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
+use super::gate::Need;
 use super::input::{AgentState, Options};
 use crate::api_types::{Ready, Reloaded};
 
@@ -22,9 +23,9 @@ pub(super) struct Criteria {
 
 /// Check readiness
 ///
-/// An agent is ready once it has joined its cluster, has received the key-value store and, if it has a seat, votes. It
-/// is ready immediately if it has no seeds other than itself. It then stays ready until it leaves, even if it is
-/// isolated or loses its last peer. Health checks do not affect readiness.
+/// An agent is ready once it has joined or founded its cluster, has received the key-value store and, if it has a seat,
+/// votes. It then stays ready until it leaves, even if it is isolated or loses its last peer. Health checks do not
+/// affect readiness.
 ///
 /// Returns 503 with the reason in `error` if the agent is not ready. The monitoring token opens this route.
 #[utoipa::path(get, path = "/v1/ready", params(Criteria), responses((status = 200, body = Ready)))]
@@ -39,6 +40,17 @@ pub(super) async fn ready(
         Some(reason) if !is_excused => Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, reason)),
         _ => Ok(Json(Ready { ready: true })),
     }
+}
+
+/// Start a new cluster without the silent seeds
+///
+/// Equivalent to `gossip bootstrap`. Responds once the agent has the keys of its live peers, and changes nothing on an
+/// agent that is ready. Returns 503 if the agent has found a ready member, and still waits for its keys.
+#[utoipa::path(post, path = "/v1/bootstrap", responses((status = 204)))]
+pub(super) async fn bootstrap(State(agent): AgentState) -> ApiResult<StatusCode> {
+    agent.gossip.bootstrap();
+    Need::Keys.wait(&agent).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Reload the configuration

@@ -143,7 +143,8 @@ pub(super) async fn forget(
 
 /// Join a cluster
 ///
-/// Contacts each seed and returns its result. The status is 200 even if every seed fails.
+/// Contacts each seed and returns its result. The status is 200 even if every seed fails. A seed that fails is not
+/// retried.
 #[utoipa::path(
     post,
     path = "/v1/join",
@@ -157,7 +158,7 @@ pub(super) async fn join(
     if seeds.is_empty() {
         return Err(ApiError::bad_request("at least one seed is required, as in 10.0.0.1:7946"));
     }
-    let outcomes = agent.gossip.join(seeds).await;
+    let outcomes = agent.gossip.join_once(seeds).await;
     let joined = outcomes.into_iter().map(|outcome| Joined {
         id: outcome.result.as_ref().ok().map(ToString::to_string),
         error: outcome.result.as_ref().err().map(|error| Report(error).to_string()),

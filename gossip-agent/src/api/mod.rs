@@ -5,6 +5,7 @@ mod collector;
 mod drain;
 mod durability;
 mod error;
+mod gate;
 mod import;
 mod input;
 mod keys;
@@ -56,6 +57,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(streams::events),
         routes!(members::join),
         routes!(lifecycle::ready),
+        routes!(lifecycle::bootstrap),
         routes!(lifecycle::reload),
         routes!(lifecycle::leave),
         routes!(members::round_trips),
@@ -81,8 +83,10 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
 
 /// Returns the service for requests that `access` admits, and the web UI for all.
 pub(crate) fn router(agent: Arc<Agent>, access: Access) -> Router {
-    let api =
-        Router::from(routes()).fallback(unknown_route).method_not_allowed_fallback(wrong_method);
+    let api = Router::from(routes())
+        .route_layer(middleware::from_fn_with_state(Arc::clone(&agent), gate::check))
+        .fallback(unknown_route)
+        .method_not_allowed_fallback(wrong_method);
     let api = match access {
         Access::Socket => api,
         Access::Http => {

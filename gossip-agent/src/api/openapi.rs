@@ -12,6 +12,9 @@ use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
 use utoipa::openapi::{KnownFormat, Object, Ref, RefOr, Response, SchemaFormat, Type};
 
 use crate::api_types::Failure;
+use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
+
+use super::gate::Need;
 
 /// The description in the format of OpenAPI 3.1.
 static DESCRIPTION: LazyLock<String> = LazyLock::new(|| {
@@ -34,6 +37,9 @@ configured token, which returns 403 for a cross-origin request or a `Host` heade
 **Requests.** Bodies are limited to 1 MiB, and JSON bodies need no `Content-Type`. Unknown JSON fields are rejected \
 with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready` and routes that have no parameters. \
 `/v1/kv-import` has its own size limit, and reports invalid JSON in its stream.
+
+**Readiness.** Routes with the parameter `stale` wait until the agent knows the members or keys that they need, for up \
+to `join.timeout` (10 seconds by default), and then fail with 503. Keys that this agent owns or already has need no wait.
 
 **Errors.** An error response is a JSON object whose `error` field describes the problem. A request fails with 503 if \
 its response has not started within 60 seconds.
@@ -70,6 +76,9 @@ fn add_common_parts(mut api: utoipa::openapi::OpenApi) -> utoipa::openapi::OpenA
             if let Some(RefOr::T(body)) = &mut operation.request_body {
                 describe_binary(body);
             }
+            if Need::of(&path).is_some() {
+                operation.parameters.get_or_insert_default().push(stale_parameter().into());
+            }
             let responses = &mut operation.responses.responses;
             for response in responses.values_mut() {
                 if let RefOr::T(response) = response {
@@ -82,6 +91,17 @@ fn add_common_parts(mut api: utoipa::openapi::OpenApi) -> utoipa::openapi::OpenA
         api.paths.paths.insert(path.replace('*', ""), item);
     }
     api
+}
+
+fn stale_parameter() -> Parameter {
+    ParameterBuilder::new()
+        .name("stale")
+        .parameter_in(ParameterIn::Query)
+        .description(Some(
+            "Do not wait until the agent is ready, although members and keys may be missing.",
+        ))
+        .schema(Some(Object::with_type(Type::Boolean)))
+        .build()
 }
 
 /// Describes a raw body as a binary string. The derived schema of `[u8]` is a JSON array of integers.

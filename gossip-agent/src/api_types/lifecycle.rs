@@ -1,9 +1,13 @@
 //! The JSON of readiness and reloads.
 
 use std::fmt::{self, Display};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+/// The longest time for which a request waits until the agent is ready, however long `join.timeout` is.
+pub(crate) const MAX_READINESS_WAIT: Duration = Duration::from_secs(25);
 
 /// The response of an agent that is ready.
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -25,7 +25,7 @@ pub(crate) use self::diagnostics::*;
 pub(crate) use self::health::{CheckStatus, HealthCheck, Problem};
 pub(crate) use self::http::{Http, SOCKET_HEADER};
 pub(crate) use self::keys::*;
-pub(crate) use self::lifecycle::{Ready, Reloaded};
+pub(crate) use self::lifecycle::{MAX_READINESS_WAIT, Ready, Reloaded};
 pub(crate) use self::messages::*;
 pub(crate) use self::seal::*;
 pub(crate) use self::transport::{Encryption, Transport};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
-use super::{ClientOptions, read};
+use super::{ClientOptions, Stale, read};
 
 /// The subcommands of `gossip kv`.
 #[derive(Subcommand)]
@@ -36,7 +36,8 @@ pub(crate) enum Kv {
     Watch(Prefix),
     /// Save the shared keys to a file
     ///
-    /// The file holds each key's value and remaining TTL. Node-owned keys are not exported. The agent must be ready.
+    /// The file holds each key's value and remaining TTL. Node-owned keys are not exported. The command fails on an
+    /// agent that is not ready, is isolated or refuses keys, unless you pass --stale.
     Export {
         /// File to write, or `-` for standard output
         file: PathBuf,
@@ -44,19 +45,22 @@ pub(crate) enum Kv {
         #[arg(long, default_value = "", hide_default_value = true)]
         prefix: String,
         #[command(flatten)]
+        stale: Stale,
+        #[command(flatten)]
         common: ClientOptions,
     },
     /// Restore shared keys from an export of gossip or Consul
     ///
     /// Nothing is written unless the whole file is valid and fits within the agent's limits. Keys in the file overwrite
-    /// existing ones, and other keys remain. Each key gets the TTL that it had left at the export. The agent must be
-    /// ready.
+    /// existing ones, and other keys remain. Each key gets the TTL that it had left at the export.
     ///
     /// The command returns once the local agent has stored the keys, and replication continues in the background. It is
     /// safe to run an interrupted import again.
     Import {
         /// File from `gossip kv export`, or `-` for standard input
         file: PathBuf,
+        #[command(flatten)]
+        stale: Stale,
         #[command(flatten)]
         common: ClientOptions,
     },
@@ -72,6 +76,8 @@ pub(crate) struct KeyName {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "", value_name = "MEMBER")]
     pub(crate) own: Option<String>,
     #[command(flatten)]
+    pub(crate) stale: Stale,
+    #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
 
@@ -84,6 +90,8 @@ pub(crate) struct RemoveKey {
     /// Remove a key owned by this node instead of a shared key
     #[arg(long)]
     pub(crate) own: bool,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
@@ -102,6 +110,11 @@ pub(crate) struct SetKey {
     /// Expire the key after this time, such as 30s or 5m
     #[arg(long, value_parser = read::ttl)]
     pub(crate) ttl: Option<Duration>,
+    /// Set a shared key without a TTL only if it is absent. Any write that this agent has yet to receive wins
+    #[arg(long, conflicts_with_all = ["own", "ttl"])]
+    pub(crate) default: bool,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
@@ -112,6 +125,8 @@ pub(crate) struct Prefix {
     /// Show only keys with this prefix
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }

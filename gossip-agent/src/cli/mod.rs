@@ -89,12 +89,13 @@ pub(crate) enum Command {
     /// Join a cluster through one or more of its members
     ///
     /// Contacts each seed and prints its result. The exit status is 1 if every seed fails. To keep retrying, and to
-    /// rejoin after a restart, use `gossip agent --join` instead.
+    /// rejoin after a restart, use `gossip agent --join` instead. An agent that has never had a seed or a
+    /// peer is not ready while it joins.
     Join(Seeds),
     /// Wait until the agent is ready
     ///
-    /// An agent is ready once it has joined its cluster and received the key-value store. Until then, `gossip members`
-    /// and `gossip kv get` may return incomplete data. The agent does not have to be running when you start waiting.
+    /// An agent is ready once it has joined or founded its cluster, and has received the key-value store. The agent
+    /// does not have to be running when you start waiting.
     ///
     /// An agent with a --seat and other seeds must also have begun to vote, which takes one --lease-duration. If only
     /// that is missing at the timeout, this command prints a warning and succeeds.
@@ -102,18 +103,23 @@ pub(crate) enum Command {
     /// An agent stays ready while members and keys change, and when it is isolated or loses its last peer. It stops
     /// being ready when it leaves. Health checks do not affect readiness.
     ///
-    /// An agent with no seeds other than itself is ready immediately, or after a search of 2.5s with --discover. Peers
-    /// saved in the data directory count as seeds until an established member admits the agent, unless it saw them all leave. An unreachable seed delays readiness
-    /// by the join timeout (10s in the lan profile). If the seeds name several machines, the first agent is not ready
-    /// until a second one runs, because it cannot tell a new cluster from a partition.
-    ///
-    /// An agent whose only seed is down is not ready. A seed that is itself still joining delays readiness by at most
-    /// the join timeout, after which the agent can be ready without the cluster's keys.
+    /// One ready member is enough, whatever the other seeds do. If there is none, the agents found a cluster 5s (in the
+    /// lan profile) after the last of their seeds has responded. A seed that never responds blocks that until
+    /// `gossip bootstrap`. After a restart with their data directories, a majority of the seeds is enough.
     ///
     /// On timeout, the exit status is 1 if the agent is not ready, and 3 if it is unreachable. The agent's current
     /// problems are printed on standard error, even if it is ready.
     #[command(after_long_help = after_help::WAIT)]
     Wait(Wait),
+    /// Start a new cluster, although a seed does not respond
+    ///
+    /// An agent that finds no ready member waits for all its seeds, because a silent one may lead to an existing
+    /// cluster. Run this on one agent if you know that none does. It becomes ready with the keys of the agents that it
+    /// can reach, and those then join it. It changes nothing on an agent that is ready.
+    ///
+    /// If a cluster does exist, the two merge later, and what was written meanwhile overrides its values. So do not run
+    /// this from a startup script. Also remove a dead seed from --join, or it can block the next restart.
+    Bootstrap(ClientOptions),
     /// Reload the agent's configuration
     ///
     /// The agent rereads its config file, key file, tags file and TLS files. It applies changes to seeds, tags, health
@@ -299,6 +305,14 @@ pub(crate) struct ClientOptions {
     pub(crate) json: bool,
 }
 
+/// The option of the commands that wait until the agent is ready.
+#[derive(Args, Clone, Copy)]
+pub(crate) struct Stale {
+    /// Do not wait until the agent is ready, although members and keys may be missing
+    #[arg(long)]
+    pub(crate) stale: bool,
+}
+
 /// The options of `gossip demo`.
 #[derive(Args)]
 pub(crate) struct Demo {
@@ -354,6 +368,8 @@ pub(crate) struct RoundTrips {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) other: Option<String>,
     #[command(flatten)]
+    pub(crate) stale: Stale,
+    #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
 
@@ -366,6 +382,8 @@ pub(crate) struct Nearest {
     /// Maximum number of members to list
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
     pub(crate) count: Option<u32>,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
@@ -387,6 +405,8 @@ pub(crate) struct Owners {
     /// Weight each member by the number in this tag. A missing or invalid weight counts as 1
     #[arg(long, value_name = "KEY")]
     pub(crate) weight: Option<String>,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
@@ -443,6 +463,8 @@ pub(crate) struct Publish {
     /// Message, or `-` to read it from standard input. Empty by default
     pub(crate) message: Option<String>,
     #[command(flatten)]
+    pub(crate) stale: Stale,
+    #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
 
@@ -452,6 +474,8 @@ pub(crate) struct Subscribe {
     /// Topic to subscribe to
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) topic: String,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }
@@ -474,6 +498,8 @@ pub(crate) struct Query {
     /// Maximum time to wait, up to 10m. The query finishes early once all members have responded
     #[arg(long, default_value = "5s", value_parser = read::timeout)]
     pub(crate) timeout: Duration,
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }

@@ -27,7 +27,7 @@ impl Client {
             Some(path) => OsString::from_vec(percent_decode(path.as_bytes()).collect()).into(),
             None => socket_path::find(),
         };
-        let local = Self { address: Address::Socket(socket), token: None };
+        let local = Self { address: Address::Socket(socket), token: None, gate: self.gate };
         let request = local.prepare(Method::GET, "/v1/http", Body::None).ok()?;
         let body = local.read(local.transmit(request).await.ok()?).await.ok()?;
         let http: Http = local.parse(&body).ok()?;

@@ -116,7 +116,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn errors_distinguish_a_silent_agent_from_a_slow_reader() {
-        let client = Client { address: Address::Http("db:1".into()), token: None };
+        let client = Client { address: Address::Http("db:1".into()), token: None, gate: None };
         let (response, _) = answer(&client).await;
         assert!(matches!(client.read(response).await, Err(CliError::Silent { .. })));
 

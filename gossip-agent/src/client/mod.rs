@@ -25,8 +25,8 @@ use tokio::time::timeout;
 
 pub(crate) use self::error::{CliError, CliResult};
 use self::messages::Messages;
-use crate::api_types::Failure;
-use crate::cli::ClientOptions;
+use crate::api_types::{Failure, Info, MAX_READINESS_WAIT, Member};
+use crate::cli::{ClientOptions, Stale};
 use crate::util::socket_path;
 
 /// Timeout for connecting to an agent.
@@ -102,6 +102,8 @@ pub(crate) fn url_encode(text: &str) -> impl Display {
 pub(crate) struct Client {
     address: Address,
     token: Option<String>,
+    /// How to treat an agent that is not ready, if the requests depend on that.
+    gate: Option<Stale>,
 }
 
 impl Client {
@@ -112,7 +114,19 @@ impl Client {
         };
         // A token read from a file may have a trailing newline, which the agent also trims.
         let token = common.token.as_ref().map(|token| token.trim_end().to_owned());
-        Ok(Self { address, token })
+        Ok(Self { address, token, gate: None })
+    }
+
+    /// Returns a client for requests that the agent holds back until it is ready.
+    pub(crate) fn gated(common: &ClientOptions, stale: Stale) -> CliResult<Self> {
+        Ok(Self { gate: Some(stale), ..Self::new(common)? })
+    }
+
+    /// Returns the members, even if the agent is not ready.
+    pub(crate) async fn members(&self, info: &Info) -> CliResult<Vec<Member>> {
+        // An agent of 0.1.4, which may still run after an upgrade, rejects the parameter.
+        let is_open = info.ready || info.version.starts_with("0.1.");
+        self.get(if is_open { "/v1/members" } else { "/v1/members?stale=true" }).await
     }
 
     pub(crate) fn address(&self) -> &Address {
@@ -242,7 +256,11 @@ impl Client {
             Address::Http(host) => host,
             Address::Socket(_) => "localhost",
         };
-        let mut request = Request::builder().method(method).uri(path).header(HOST, host);
+        let mut uri = path.to_owned();
+        if self.gate.is_some_and(|gate| gate.stale) {
+            uri += if path.contains('?') { "&stale=true" } else { "?stale=true" };
+        }
+        let mut request = Request::builder().method(method).uri(uri).header(HOST, host);
         request = request.header(ACCEPT, "application/json, text/event-stream, */*");
         if let Some(token) = &self.token {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
@@ -282,7 +300,11 @@ impl Client {
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(|_| self.closed_error())?;
         tokio::spawn(connection);
-        let limit = if request.method() == Method::GET { READ_TIMEOUT } else { COMMAND_TIMEOUT };
+        let limit = match (request.method(), self.gate) {
+            (&Method::GET, None) => READ_TIMEOUT,
+            (&Method::GET, Some(_)) => READ_TIMEOUT + MAX_READINESS_WAIT,
+            _ => COMMAND_TIMEOUT,
+        };
         match timeout(limit, sender.send_request(request)).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(error)) if error.is_parse() => Err(self.invalid_response(error)),

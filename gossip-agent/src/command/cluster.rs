@@ -8,8 +8,7 @@ use super::output::{
     self, Table, age, cluster_name, done, health, print_json, print_json_list, print_line, status,
 };
 use crate::api_types::{
-    self, CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES, TagChange,
-    Why,
+    self, CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, STATUSES, TagChange, Why,
 };
 use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
@@ -102,7 +101,7 @@ pub(super) async fn why(options: &OneMember) -> CliResult {
 
 /// Prints that no member suspects a member, which counts as success. Returns the error unless that member is up.
 async fn print_unsuspected(client: &Client, options: &OneMember, text: String) -> CliResult {
-    let mut members: Vec<Member> = client.get("/v1/members").await?;
+    let mut members = client.members(&client.get("/v1/info").await?).await?;
     retain_named(&mut members, &options.member, |member| [&member.name, &member.id]);
     match &members[..] {
         [member] if member.status != "up" => Err(CliError::Refused(text)),

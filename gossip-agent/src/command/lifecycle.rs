@@ -72,17 +72,10 @@ async fn print_problems(client: &Client) {
     }
 }
 
-/// Returns a client for a command that reads or writes data, and warns if its agent is not ready.
-pub(super) async fn data_client(common: &ClientOptions) -> CliResult<Client> {
-    let client = Client::new(common)?;
-    // Data does not depend on a voter's vote. The command's own request reports any error.
-    if let Ok(Err(reason)) = probe(&client, "/v1/ready?voting=false", Duration::ZERO).await {
-        print_stderr(format!(
-            "warning: the agent is not ready, so data may be missing or may not reach the cluster: {}",
-            sanitize(&reason)
-        ));
-    }
-    Ok(client)
+/// Makes the agent ready without its silent seeds.
+pub(super) async fn bootstrap(common: &ClientOptions) -> CliResult {
+    Client::new(common)?.request(Method::POST, "/v1/bootstrap", Body::None).await?;
+    done(common, "the agent has started its cluster, or was in one already")
 }
 
 /// Asks whether the agent is ready. The inner error is its reason why not.

@@ -15,12 +15,13 @@ use crate::client::{CliError, CliResult, Client};
 use crate::util::text::{print_stderr, sanitize};
 
 /// The codes of the problems that keep the member list from being current.
-const STALE_LIST: [&str; 2] = ["isolated", "congested"];
+const STALE_LIST: [&str; 3] = ["not-ready", "isolated", "congested"];
 
 /// The JSON of `gossip members`.
 #[derive(Serialize)]
 struct MemberList<'a> {
     members: &'a [Member],
+    ready: bool,
     isolated: bool,
     backoff_level: u8,
 }
@@ -34,10 +35,10 @@ pub(super) async fn list(options: Members) -> CliResult {
         if options.watch { Some(client.get_stream("/v1/events").await?) } else { None };
     let mut shown = None;
     loop {
-        let mut members: Vec<Member> = client.get("/v1/members").await?;
+        let info: Info = client.get("/v1/info").await?;
+        let mut members = client.members(&info).await?;
         let duplicate_names = duplicate_names(&members);
         members.retain(|member| filter.matches(member));
-        let info: Info = client.get("/v1/info").await?;
         let outline = Some((members.iter().map(outline).collect::<Vec<_>>(), info.isolated));
         if outline != shown {
             let terminal = console::Term::stdout();
@@ -45,8 +46,8 @@ pub(super) async fn list(options: Members) -> CliResult {
                 terminal.clear_screen()?;
             }
             if options.common.json {
-                let Info { isolated, backoff_level, .. } = info;
-                print_json(&MemberList { members: &members, isolated, backoff_level })?;
+                let Info { ready, isolated, backoff_level, .. } = info;
+                print_json(&MemberList { members: &members, ready, isolated, backoff_level })?;
             } else {
                 print(&members, &duplicate_names)?;
                 notes(&info).into_iter().for_each(print_stderr);
@@ -145,7 +146,7 @@ fn statuses_of(word: &str) -> Vec<&str> {
 /// Probes all live members and prints their RTTs, lowest first and unresponsive members last.
 pub(super) async fn round_trips(options: &RoundTrips) -> CliResult {
     let RoundTrips { member, common, .. } = options;
-    let mut trips: Vec<RoundTrip> = Client::new(common)?.get("/v1/rtt").await?;
+    let mut trips: Vec<RoundTrip> = Client::gated(common, options.stale)?.get("/v1/rtt").await?;
     if let Some(member) = member {
         retain_named(&mut trips, member, |trip| [&trip.name, &trip.member]);
         if trips.is_empty() {

@@ -6,7 +6,6 @@ use console::style;
 use hyper::Method;
 
 use super::input::{argument, pairs};
-use super::lifecycle::data_client;
 use super::output::{member, millis, payload, print_json, print_line};
 use crate::api_types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
@@ -42,8 +41,9 @@ pub(super) async fn events(options: &Events) -> CliResult {
 pub(super) async fn publish(publish: Publish) -> CliResult {
     let path = format!("/v1/topics/{}", url_encode(&publish.topic));
     let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
-    let published: Published =
-        data_client(&publish.common).await?.request_json(Method::POST, &path, message).await?;
+    let published: Published = Client::gated(&publish.common, publish.stale)?
+        .request_json(Method::POST, &path, message)
+        .await?;
     if publish.common.json {
         return print_json(&published);
     }
@@ -52,7 +52,7 @@ pub(super) async fn publish(publish: Publish) -> CliResult {
 
 /// Prints the messages on a topic as they come.
 pub(super) async fn subscribe(subscribe: &Subscribe) -> CliResult {
-    let client = data_client(&subscribe.common).await?;
+    let client = Client::gated(&subscribe.common, subscribe.stale)?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
     let mut messages = client.get_stream(&path).await?;
     loop {
@@ -94,7 +94,7 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> CliResult {
 
 /// Prints responses as they arrive, and the summary on standard error.
 pub(super) async fn query(query: Query) -> CliResult {
-    let client = data_client(&query.common).await?;
+    let client = Client::gated(&query.common, query.stale)?;
     let payload = argument(query.payload.unwrap_or_default())?;
     let payload = String::from_utf8(payload)
         .map_err(|_| CliError::Usage("the query payload must be valid UTF-8".into()))?;

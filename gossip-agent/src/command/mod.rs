@@ -41,8 +41,8 @@ async fn execute(command: Command) -> CliResult<ExitCode> {
     let result = match command {
         Command::Lease(options) => return lease::run(&options).await,
         Command::Members(options) => members::list(options).await,
-        Command::Rtt(RoundTrips { member: Some(one), other: Some(other), common }) => {
-            selection::distance(&one, &other, &common).await
+        Command::Rtt(RoundTrips { member: Some(one), other: Some(other), stale, common }) => {
+            selection::distance(&one, &other, stale, &common).await
         }
         Command::Nearest(options) => selection::nearest(&options).await,
         Command::Owners(options) => selection::owners(&options).await,
@@ -52,6 +52,7 @@ async fn execute(command: Command) -> CliResult<ExitCode> {
         Command::Why(one) => cluster::why(&one).await,
         Command::Join(seeds) => cluster::join(seeds).await,
         Command::Wait(options) => lifecycle::wait(&options).await,
+        Command::Bootstrap(common) => lifecycle::bootstrap(&common).await,
         Command::Reload(common) => lifecycle::reload(&common).await,
         Command::Leave(common) => lifecycle::leave(&common).await,
         Command::Forget(one) => cluster::forget(&one).await,

@@ -4,20 +4,20 @@ use super::input::tag_filters;
 use super::members::{print, retain_named};
 use super::output::{duplicate_names, millis, print_json, print_json_list, print_line};
 use crate::api_types::Member;
-use crate::cli::{ClientOptions, Nearest, Owners};
+use crate::cli::{ClientOptions, Nearest, Owners, Stale};
 use crate::client::{CliError, CliResult, Client, url_encode};
 use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the owners of a shard key, primary owner first.
 pub(super) async fn owners(options: &Owners) -> CliResult {
-    let Owners { key, count, tags, apart, weight, common } = options;
+    let Owners { key, count, tags, apart, weight, stale, common } = options;
     let options = [
         ("owners", Some(key.clone())),
         ("count", Some(count.to_string())),
         ("apart", apart.clone()),
         ("weight", weight.clone()),
     ];
-    let owners = list(&options, tags, common).await?;
+    let owners = list(&options, tags, *stale, common).await?;
     // Otherwise a typo in a tag name would silently change the owners.
     for key in apart.iter().chain(weight) {
         if owners.iter().all(|owner| !owner.tags.contains_key(key)) {
@@ -38,9 +38,9 @@ pub(super) async fn owners(options: &Owners) -> CliResult {
 
 /// Prints the members that are up, the nearest first.
 pub(super) async fn nearest(options: &Nearest) -> CliResult {
-    let Nearest { tags, count, common } = options;
+    let Nearest { tags, count, stale, common } = options;
     let count = count.map(|count| count.to_string());
-    list(&[("nearest", Some("true".into())), ("count", count)], tags, common).await?;
+    list(&[("nearest", Some("true".into())), ("count", count)], tags, *stale, common).await?;
     Ok(())
 }
 
@@ -48,6 +48,7 @@ pub(super) async fn nearest(options: &Nearest) -> CliResult {
 async fn list(
     options: &[(&str, Option<String>)],
     tags: &[String],
+    stale: Stale,
     common: &ClientOptions,
 ) -> CliResult<Vec<Member>> {
     let mut query = Vec::new();
@@ -61,7 +62,7 @@ async fn list(
         query.push(format!("tag={}", url_encode(&filter)));
     }
     let members: Vec<Member> =
-        Client::new(common)?.get(&format!("/v1/members?{}", query.join("&"))).await?;
+        Client::gated(common, stale)?.get(&format!("/v1/members?{}", query.join("&"))).await?;
     if members.is_empty() {
         return Err(CliError::Refused("no members match: see `gossip members`".into()));
     }
@@ -74,9 +75,14 @@ async fn list(
 }
 
 /// Prints the estimated RTT between two members.
-pub(super) async fn distance(one: &str, other: &str, common: &ClientOptions) -> CliResult {
+pub(super) async fn distance(
+    one: &str,
+    other: &str,
+    stale: Stale,
+    common: &ClientOptions,
+) -> CliResult {
     let path = format!("/v1/members?from={}", url_encode(one));
-    let mut members: Vec<Member> = Client::new(common)?.get(&path).await?;
+    let mut members: Vec<Member> = Client::gated(common, stale)?.get(&path).await?;
     members.retain(|member| !["dead", "left"].contains(&member.status.as_str()));
     retain_named(&mut members, other, |member| [&member.name, &member.id]);
     let text = match &members[..] {

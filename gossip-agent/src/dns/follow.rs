@@ -2,9 +2,8 @@
 
 use std::future::pending;
 use std::sync::Mutex;
-use std::time::Duration;
 
-use gossip_tokio::Gossip;
+use gossip_tokio::{Gossip, Readiness};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
@@ -12,10 +11,6 @@ use super::zone::{Stage, Zone};
 use crate::api_types::Event;
 use crate::state::Agent;
 use crate::util::lock;
-
-/// Time without further peers after which the list counts as complete. Convergence also waits for silent seeds, and
-/// never comes under constant churn.
-const QUIET_PERIOD: Duration = Duration::from_secs(2);
 
 /// Updates the zone until the node has stopped.
 pub(super) async fn follow(agent: &Agent, zone: &Mutex<Zone>) {
@@ -46,33 +41,13 @@ async fn follow_members(agent: &Agent, zone: &Mutex<Zone>) {
 
 /// Advances the stage of the zone, which never goes back. Never completes.
 async fn follow_join(gossip: &Gossip, zone: &Mutex<Zone>) {
-    let first_attempt = async {
-        if gossip.settled().await && gossip.live_peer_count() == 0 {
-            lock(zone).stage = Stage::Alone;
-        }
-        pending::<()>().await;
-    };
-    // Readiness also waits for the keys, which names do not need and a full store never gets.
-    tokio::select! {
-        Ok(()) = gossip.ready(Duration::MAX) => {}
-        true = has_members(gossip) => {}
-        () = first_attempt => {}
+    let has_members = || gossip.until(|node| !matches!(node.readiness(), Readiness::Searching(_)));
+    let join_timeout = gossip.read(|node| node.config().join.timeout);
+    if timeout(join_timeout, has_members()).await.is_err() {
+        lock(zone).stage = Stage::Overdue;
     }
-    lock(zone).stage = Stage::Joined;
+    if has_members().await {
+        lock(zone).stage = Stage::Joined;
+    }
     pending::<()>().await;
-}
-
-/// Waits until the node has learned the members. Returns `false` if it stops first.
-async fn has_members(gossip: &Gossip) -> bool {
-    if !gossip.until(|node| node.live_peer_count() > 0).await {
-        return false;
-    }
-    loop {
-        let peers = gossip.live_peer_count();
-        match timeout(QUIET_PERIOD, gossip.settled()).await {
-            Ok(has_converged) => return has_converged,
-            Err(_) if gossip.live_peer_count() <= peers => return true,
-            Err(_) => {}
-        }
-    }
 }

@@ -211,7 +211,7 @@ fn incomplete_zone_returns_servfail_instead_of_nxdomain() {
     let names = ["api.tag.orders.gossip", "db.tag.orders.gossip", "example.org"];
     for (stage, codes) in [
         (Stage::Joining, [Rcode::SERVFAIL, Rcode::SERVFAIL, Rcode::REFUSED]),
-        (Stage::Alone, [Rcode::NOERROR, Rcode::SERVFAIL, Rcode::REFUSED]),
+        (Stage::Overdue, [Rcode::NOERROR, Rcode::SERVFAIL, Rcode::REFUSED]),
         (Stage::Joined, [Rcode::NOERROR, Rcode::NXDOMAIN, Rcode::REFUSED]),
     ] {
         zone.stage = stage;

@@ -31,9 +31,9 @@ pub(super) struct Zone {
 pub(super) enum Stage {
     /// The agent is in its first join attempt, and answers for no name.
     Joining,
-    /// No seed has answered that attempt. The agent answers for the names that it knows.
-    Alone,
-    /// The agent has joined at least once, or has no seeds. It answers for all names.
+    /// That attempt has found no ready member. The agent answers for the names that it knows.
+    Overdue,
+    /// The agent has had the cluster's members at least once. It answers for all names.
     Joined,
 }
 
@@ -118,7 +118,7 @@ impl Zone {
     pub(super) fn can_answer(&self, name: &str) -> bool {
         match self.stage {
             Stage::Joining => false,
-            Stage::Alone => self.contains(name),
+            Stage::Overdue => self.contains(name),
             Stage::Joined => true,
         }
     }

@@ -31,7 +31,7 @@ export class Cluster {
     const events = [];
     this.#pendingRefreshes.add(events);
     try {
-      const members = await getJson("/v1/members");
+      const members = await getJson("/v1/members?stale=true");
       this.members = new Map(members.map((member) => [member.id, this.#date(member)]));
       events.forEach((event) => this.#apply(event));
     } finally {

@@ -14,7 +14,7 @@ const LONGEST = 200;
 let failures = [];
 
 export async function refreshChecks(cluster, open) {
-  const keys = await getJson(`/v1/kv?prefix=${PREFIX}`);
+  const keys = await getJson(`/v1/kv?stale=true&prefix=${PREFIX}`);
   failures = keys.map(({ key, value, owner }) => ({ id: owner, tag: text(key).slice(PREFIX.length), reason: text(value) }));
   showChecks(cluster, open);
 }

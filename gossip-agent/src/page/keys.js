@@ -9,7 +9,7 @@ const LONGEST = 60;
 
 /** Shows the keys. Returns whether one has a TTL, which runs down and is renewed without an event. */
 export async function refreshKeys(cluster) {
-  const keys = await getJson(`/v1/kv?limit=${SHOWN + 1}`);
+  const keys = await getJson(`/v1/kv?stale=true&limit=${SHOWN + 1}`);
   const rows = keys.map((entry) => [text(entry.key), text(entry.value), note(cluster, entry)]);
   fill(find("keys"), rows, () => {
     if (!rows.length) return ["No keys yet. Try: ", command("kv set", "greeting", "hello")];

@@ -26,7 +26,7 @@ export function prepareTopic(cluster) {
     const ended = (reason) => {
       if (following === mine) setText(find("topic-state"), `${reason} Subscribe again to continue.`);
     };
-    await streamEvents(`/v1/topics/${encodeURIComponent(topic)}`, { opened, onEvent, signal: mine.signal })
+    await streamEvents(`/v1/topics/${encodeURIComponent(topic)}?stale=true`, { opened, onEvent, signal: mine.signal })
       .then(() => ended("The stream was closed."), (error) => ended(error.message));
   });
 }

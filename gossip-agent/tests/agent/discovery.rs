@@ -29,7 +29,7 @@ fn until_ready(agent: &Agent) {
 }
 
 fn members(agent: &Agent) -> usize {
-    agent.get("/v1/members").as_array().unwrap().len()
+    agent.get("/v1/members?stale=true").as_array().unwrap().len()
 }
 
 /// Opens a socket at the address that a forged answer will name.

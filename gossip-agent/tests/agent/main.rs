@@ -27,6 +27,7 @@ mod packaging;
 mod plaintext;
 mod problems;
 mod reachability;
+mod readiness;
 mod running;
 mod scripts;
 mod settings;

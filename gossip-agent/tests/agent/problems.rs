@@ -36,17 +36,16 @@ fn failed_seed_is_named_by_every_command() {
     let (status, text) = agent.run(&["wait", "--timeout", "0"]);
     assert!(status == 1 && text.starts_with("problem    seed-failed: "), "{text}");
 
-    let commands: [(&[&str], &str); 5] = [
-        (&["publish", "deploy", "v2"], "published\n"),
-        (&["kv", "set", "a", "1"], "set\n"),
+    let (status, text) = agent.run(&["publish", "deploy", "v2"]);
+    assert!(status == 1 && text.contains(&seed), "{text}");
+    let commands: [(&[&str], &str); 4] = [
+        (&["kv", "set", "a", "1", "--stale"], "set\n"),
         (&["kv", "get", "a"], "1"),
-        (&["kv", "rm", "a", "--json"], "{\"done\":true}\n"),
-        (&["kv", "ls"], "no keys found\n"),
+        (&["kv", "rm", "a", "--json", "--stale"], "{\"done\":true}\n"),
+        (&["kv", "ls", "--stale"], "no keys found\n"),
     ];
     for (command, printed) in commands {
-        let output = gossip(command).env("GOSSIP_AGENT", agent.socket()).output().unwrap();
-        assert!(output.status.success() && output.stdout == printed.as_bytes(), "{output:?}");
-        assert!(output.stderr.starts_with(b"warning: the agent is not ready"), "{output:?}");
+        assert_eq!(agent.run(command), (0, printed.into()));
     }
 
     let seed = Agent::start("seed", &[]);

@@ -301,7 +301,7 @@ pub(crate) fn http(address: &str, method: &str, path: &str, headers: &str) -> An
     request(TcpStream::connect(address).unwrap(), method, path, headers, "")
 }
 
-fn request(
+pub(crate) fn request(
     mut stream: impl Read + Write,
     method: &str,
     path: &str,

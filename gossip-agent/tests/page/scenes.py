@@ -71,12 +71,12 @@ def check_trouble(browser, pictures):
 
 def check_changes(browser, stage):
     """A change comes with its event: the page asks for no list."""
-    before = stage.asked.count("/v1/members")
+    before = stage.asked.count("/v1/members?stale=true")
     # The list still has the member, so only the event can remove it.
     stage.tell("member-forgotten", "web-4 is forgotten", id=stage.members[2]["id"])
     expect(browser, f"{number('#zones button')} === 19", "a forgotten member goes")
     del stage.members[2]
-    if stage.asked.count("/v1/members") > before + 1:
+    if stage.asked.count("/v1/members?stale=true") > before + 1:
         raise AssertionError("a forgotten member costs a list of all")
     stage.keys = [{"key": {"text": "greeting"}, "value": {"text": "hello"}}]
     stage.checks = []

@@ -81,7 +81,7 @@ class Request(BaseHTTPRequestHandler):
             self.send(status, json.dumps({"error": reason}).encode())
         elif path == "/v1/events":
             self.stream()
-        elif self.path == "/v1/kv?prefix=gossip/health/":
+        elif self.path == "/v1/kv?stale=true&prefix=gossip/health/":
             self.send(200, json.dumps(self.server.checks).encode())
         elif path == "/metrics":
             self.send(200, b"gossip_traffic_datagrams_sent_total 3\n", "text/plain")

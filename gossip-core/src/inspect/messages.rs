@@ -84,17 +84,13 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Repair(_, message) => of_repair(fields, message),
         Read::Join(JoinMessage::Join(join::Join { nonce })) => fields.hash("nonce", nonce),
-        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, keys })) => {
-            let join::KeysStatus { stamp, status, referral } = keys;
+        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, stamp, status })) => {
             fields.hash("nonce", nonce);
             fields.id("sender", &id);
             fields.flag("admitted", admitted);
             reading(fields, stamp);
-            if !status.is_joined() {
+            if !status.is_ready() {
                 fields.variant("join status", status);
-            }
-            if let Some(referral) = referral {
-                fields.hash("referral", referral.0);
             }
         }
         Read::Direct(it) => {

@@ -40,6 +40,18 @@ impl ReplicatedKeys {
         Ok(())
     }
 
+    pub(crate) fn set_default<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<bool, CommandError> {
+        base.ensure_running()?;
+        ensure_writable(base, key, value)?;
+        let written = self.store.set_default(base.state.now, key, value);
+        self.finish_write(base, written)
+    }
+
     pub(crate) fn import_key<A: Address>(
         &mut self,
         base: &mut Membership<A>,

@@ -76,6 +76,7 @@ use alloc::vec::Vec;
 use drift::PeerClocks;
 use message::KeysMessage;
 use overflow::{Cause, Overflow};
+use store::write::ordinary_name;
 use store::{OwnWriter, Store};
 use survey::Survey;
 use sync::Synchronizer;
@@ -88,9 +89,8 @@ use crate::id::ShortId;
 use crate::member::{Change, Group};
 use crate::membership::Membership;
 use crate::membership::cached_timer::CachedTimer;
-use crate::membership::context::{Context, State};
+use crate::membership::context::State;
 use crate::membership::detector::message::Ack;
-use crate::membership::join::message::KeysStatus;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::membership::repair::message::RepairMessage;
 use crate::membership::replication::Replication;
@@ -132,7 +132,7 @@ impl ReplicatedKeys {
             id: own.member.id,
             short: own.short,
             generation_tag: table.local_tag(),
-            name,
+            name: ordinary_name(name),
         };
         Self {
             store: Store::new(config, writer, table.cluster, table.secret),
@@ -162,7 +162,7 @@ impl ReplicatedKeys {
     ) {
         let supports_keys = base.state.table.is_live_in(&id, Group::Keys);
         if !supports_keys || change.visible.is_some_and(|changes| changes.restarted) {
-            self.sync.lose_seed(&base.cx(), id);
+            self.sync.lose_seed(&mut base.cx(), id);
         }
         if change.before == Some(Status::Dead) && supports_keys {
             // A partition may have healed, with writes on the other side.
@@ -173,10 +173,8 @@ impl ReplicatedKeys {
             self.resume_anti_entropy(base);
         }
         if change.before.is_none() && change.after.is_live() {
-            self.on_new_peer(base, id, supports_keys);
             self.forget_owner_history(base, &id);
         }
-        self.request_welcome(base);
     }
 }
 
@@ -251,7 +249,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                 }
                 _ => {}
             },
-            Notice::Joined { seed, keys } => self.on_welcome(base, seed, keys),
+            Notice::Fetch { seed, stamp } => self.fetch(base, seed, stamp),
             Notice::NewGeneration if self.store.begin_generation(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
@@ -284,12 +282,12 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         if self.sync.is_due(base.state.now) {
             self.on_sync_timeout(base);
         }
-        self.request_welcome(base);
         self.survey_zones(base);
     }
 
     fn flush(&mut self, base: &mut Membership<A>) {
-        self.review_join(base);
+        self.review_fetch(base);
+        self.review_handover(base);
         if self.downloads.is_dirty() || self.downloads.is_due(base.state.now) {
             self.downloads.advance(&mut base.cx());
         }
@@ -341,8 +339,8 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         Some((&self.store, &self.replication.rumors))
     }
 
-    fn keys_status(&self, cx: &Context<'_, A>) -> Option<KeysStatus> {
-        Some(self.status_for(cx))
+    fn clock_reading(&self, now: Instant) -> Option<u64> {
+        self.store.clock_reading(now)
     }
 
     fn has_undelivered_data(&self, _: Instant) -> bool {

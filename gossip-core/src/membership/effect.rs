@@ -5,11 +5,12 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::join::message::KeysStatus;
+use super::join::message::Welcome;
 use crate::member::{Accusation, Annotation};
 use crate::replica::Set;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{InFlight, RequestKind};
+use crate::wire::keys::ClockReading;
 use crate::{ConnectionOutcome, DetectorEvent, Instant, NodeId};
 
 /// An action that a component has queued.
@@ -28,8 +29,12 @@ pub(crate) enum Effect<A> {
     RequestFailed(Box<InFlight>),
     /// Exchange all differing records with a member, over a stream if datagrams seem to fail.
     Exchange { set: Set, with: NodeId, prefer_request: bool },
-    /// Compare all records with the cluster, whose member `seed` has admitted this node.
-    CatchUp { seed: NodeId, keys: KeysStatus },
+    /// Act on a welcome that has admitted this node. A poll only asks for the sender's status.
+    Admitted { welcome: Welcome, is_poll: bool },
+    /// Compare all records with the cluster, and fetch the keys of the member `seed`.
+    CatchUp { seed: NodeId, stamp: ClockReading },
+    /// Continue the join, now that the keys and history of the member `seed` have arrived, or cannot.
+    Fetched { seed: NodeId, is_complete: bool },
     /// Merge an accusation that this node makes.
     Accuse { id: NodeId, accusation: Accusation },
     /// Merge the verdict of another node, which this node has verified.

@@ -14,6 +14,7 @@ use crate::member::{Group, Phase};
 use crate::replica::{Set, View};
 use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft, RumorDraft};
 use crate::transport::source::{Reply, Source};
+use crate::wire::keys::ClockReading;
 use crate::wire::kind::{
     CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, MEMBER_KINDS, REPAIR_KINDS, RUMOR_KINDS,
     group,
@@ -76,6 +77,9 @@ impl<A: Address> Membership<A> {
                 self.replication.on_adverts(cx, cx.table, items, source, reply);
             }
             Message::Repair(message) => {
+                if source.proven_member().is_some_and(|id| self.on_exchange_reply(id, &message)) {
+                    return;
+                }
                 let cx = &mut self.state.cx();
                 if let Some(answer) =
                     self.replication.on_message(cx, cx.table, message, source, reply)
@@ -190,8 +194,8 @@ impl<A: Address> Membership<A> {
                 }
             }
             Draft::Join(draft) => {
-                let keys = replica.and_then(|_| protocols.keys_status(cx));
-                draft.write(cx, keys, &mut self.seeds, to, writer);
+                let stamp = ClockReading(replica.and_then(|_| protocols.clock_reading(cx.now)));
+                draft.write(cx, stamp, self.startup.status(), &mut self.seeds, to, writer);
             }
             Draft::Direct(draft) => draft.write(cx, replica, writer),
             Draft::Claim(draft) => draft.write(cx, writer),

@@ -5,6 +5,7 @@
 //! | Module | Job |
 //! | --- | --- |
 //! | `join` | Contacts seeds, and retries dead members. |
+//! | `readiness` | Decides whether this node has joined a cluster, or may found one. |
 //! | `detector`, `timing`, `rules` | Detect failed members. |
 //! | `claim` | Maintains this node's own record: refutations, id conflicts and leaving. |
 //! | `signatures`, `records`, `local_view` | Verify received records, merge them, and emit events. |
@@ -74,6 +75,7 @@ mod local_view;
 pub(crate) mod message;
 mod paths;
 pub(crate) mod protocol;
+pub(crate) mod readiness;
 pub(crate) mod records;
 pub(crate) mod repair;
 pub(crate) mod replication;
@@ -100,6 +102,7 @@ use direct::recent::DedupCache;
 use effect::Effect;
 use join::Seeds;
 use protocol::{Notice, Protocols};
+use readiness::Startup;
 use replication::Replication;
 
 use crate::member::Table;
@@ -114,6 +117,7 @@ pub(crate) struct Membership<A> {
     pub(crate) replication: Replication,
     claim: OwnClaim<A>,
     pub(crate) seeds: Seeds<A>,
+    pub(crate) startup: Startup,
     payload_limits: RateLimiter,
     recent_payloads: DedupCache,
     delivered_payloads: DeliveredPayloads,
@@ -142,6 +146,7 @@ impl<A: Address> Membership<A> {
             replication: Replication::new(entropy, Set::Members),
             claim: OwnClaim::new(now, entropy),
             seeds: Seeds::new(now, &config, entropy),
+            startup: Startup::new(now, &config, entropy),
             payload_limits: RateLimiter::new(),
             recent_payloads: DedupCache::default(),
             delivered_payloads: DeliveredPayloads::new(&config, table.secret),
@@ -184,13 +189,10 @@ impl<A: Address> Membership<A> {
         self.replication.is_settled(self.state.table.live_count()) && self.seeds.is_idle()
     }
 
-    pub(crate) fn is_joining(&self) -> bool {
-        !self.seeds.is_idle()
-    }
-
-    /// Returns whether this node has peers, but still waits for its first seed.
-    pub(crate) fn awaits_seed(&mut self) -> bool {
-        self.seeds.is_waiting(&self.state.cx())
+    /// Returns whether this node is not ready, and a silent seed may still lead it to the cluster.
+    pub(crate) fn may_find_cluster(&self) -> bool {
+        let is_silent = || self.seeds.silent(&self.state.table).next().is_some();
+        !self.is_ready() && (self.seeds.are_expected() || is_silent())
     }
 
     /// Returns whether the last few peers had the same members as this node.
@@ -209,17 +211,13 @@ impl<A: Address> Membership<A> {
         self.detector.on_datagram(&mut self.state.cx(), from);
     }
 
-    /// Asks a member for a welcome, as if it were a seed. [`Notice::Joined`] follows its answer.
-    pub(crate) fn rejoin(&mut self, through: NodeId) {
-        self.seeds.send_join(&mut self.state.cx(), through);
-    }
-
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let state = &self.state;
         time::earliest([
             state.table.next_expiry(),
             self.claim.next_timeout(),
             self.seeds.next_timeout(state),
+            self.startup.next_timeout(),
             state.transport.requests.next_timeout(),
             self.detector.next_timeout(state),
             self.replication.next_timeout(state.is_blocked),
@@ -258,6 +256,7 @@ impl<A: Address> Membership<A> {
         let state = &mut self.state;
         state.stats.traffic.pauses += 1;
         self.claim.postpone(pause);
+        self.startup.postpone(pause);
         self.detector.postpone(state, pause);
         state.transport.outbox.last_drained = state.transport.outbox.last_drained + pause;
         state.transport.requests.slots.windows.on_pause(state.now, pause);

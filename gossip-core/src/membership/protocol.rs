@@ -3,9 +3,8 @@
 use core::time::Duration;
 
 use super::Membership;
-use super::context::{Context, State};
+use super::context::State;
 use super::detector::message::Ack;
-use super::join::message::KeysStatus;
 use super::repair::message::SyncEnd;
 use super::rumor::Rumors;
 use crate::member::{Annotation, Change};
@@ -13,6 +12,7 @@ use crate::replica::View;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source};
+use crate::wire::keys::ClockReading;
 use crate::wire::{ReadError, Writer};
 use crate::{Instant, NodeId};
 
@@ -80,8 +80,8 @@ pub(crate) trait Protocol<A> {
         None
     }
 
-    /// Returns the state of that set for the welcome of a newcomer.
-    fn keys_status(&self, _: &Context<'_, A>) -> Option<KeysStatus> {
+    /// Returns the reading of that set's clock for a welcome, if it has ever seen a record.
+    fn clock_reading(&self, _now: Instant) -> Option<u64> {
         None
     }
 
@@ -116,8 +116,8 @@ pub(crate) enum Notice<'a> {
     Replied { request: &'a InFlight, is_acked: bool, end: Option<SyncEnd>, delivered: Delivered },
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
-    /// A seed has admitted this node.
-    Joined { seed: NodeId, keys: KeysStatus },
+    /// This node needs the records of a member whose welcome had this clock reading.
+    Fetch { seed: NodeId, stamp: ClockReading },
     /// This node has begun a new generation.
     NewGeneration,
     /// This node has drawn a new id, and `old` belongs to another process.
@@ -154,8 +154,8 @@ impl<'a, A> Protocols<'a, A> {
         self.0.iter().flatten().find_map(|protocol| protocol.replica())
     }
 
-    pub(super) fn keys_status(&self, cx: &Context<'_, A>) -> Option<KeysStatus> {
-        self.0.iter().flatten().find_map(|protocol| protocol.keys_status(cx))
+    pub(super) fn clock_reading(&self, now: Instant) -> Option<u64> {
+        self.0.iter().flatten().find_map(|protocol| protocol.clock_reading(now))
     }
 
     pub(super) fn have_undelivered_data(&self, now: Instant) -> bool {

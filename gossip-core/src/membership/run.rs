@@ -29,6 +29,10 @@ impl<A: Address> Membership<A> {
             }
         }
         self.drain_effects(protocols);
+        if !self.state.is_stopped {
+            self.review_readiness();
+            self.drain_effects(protocols);
+        }
         if let Some(was_draining) = self.claim.is_draining()
             && was_draining != self.has_undelivered_data(protocols)
         {
@@ -67,9 +71,11 @@ impl<A: Address> Membership<A> {
             Effect::Exchange { with, prefer_request, .. } => {
                 protocols.notify(self, Notice::Exchange { with, prefer_request });
             }
-            Effect::CatchUp { seed, keys } => {
+            Effect::Admitted { welcome, is_poll } => self.on_admitted(protocols, welcome, is_poll),
+            Effect::Fetched { seed, is_complete } => self.startup.on_fetched(seed, is_complete),
+            Effect::CatchUp { seed, stamp } => {
                 self.replication.reconciler.catch_up(&self.state.cx());
-                protocols.notify(self, Notice::Joined { seed, keys });
+                protocols.notify(self, Notice::Fetch { seed, stamp });
             }
             Effect::Accuse { id, accusation } => self.accuse(protocols, id, &accusation),
             Effect::ApplyVerdict { id, verdict } => self.apply_verdict(protocols, id, &verdict),

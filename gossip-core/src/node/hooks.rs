@@ -206,12 +206,34 @@ impl<A: Address> Node<A> {
         })
     }
 
-    /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.
+    /// Sets whether the node has seeds whose addresses are not known yet, such as unresolved DNS names, or how many.
     ///
-    /// Until a seed responds, the node then tells members that join through it that it is still joining, as it does
-    /// for unresponsive addresses. See [`Keys::is_caught_up`](crate::Keys::is_caught_up).
-    pub fn expect_seeds(&mut self, are_expected: bool) {
-        self.membership.seeds.are_expected = are_expected;
+    /// They count as [silent](crate::Readiness).
+    pub fn expect_seeds(&mut self, count: impl Into<usize>) {
+        let count = count.into();
+        if core::mem::replace(&mut self.membership.seeds.unresolved, count) != count {
+            self.run_effects();
+        }
+    }
+
+    /// Declares that this node was [ready](crate::Readiness) in the run whose keys and peers it has restored.
+    ///
+    /// Call it after you have set the seeds. With `was_last`, all its saved peers had left or been forgotten, so it
+    /// does not wait for them.
+    pub fn restore_readiness(&mut self, now: Instant, was_last: bool) {
+        self.command(now, |base, _| {
+            base.startup.was_ready = true;
+            base.seeds.awaits_hints &= !was_last;
+        });
+    }
+
+    /// Returns how often this node has called a seed because none was healthy. The counter wraps.
+    ///
+    /// Resolve seed names again whenever it changes, so that the cluster finds a replaced seed before that founds a
+    /// second one. In a large cluster, only a few members do so at a time.
+    #[must_use]
+    pub fn seed_calls(&self) -> u32 {
+        self.membership.seeds.calls
     }
 
     /// Returns whether a [`join`](Self::join) still waits for a response from any of its seeds.
@@ -220,18 +242,22 @@ impl<A: Address> Node<A> {
         self.membership.seeds.unanswered().next().is_some()
     }
 
-    /// Iterates over the seeds that have responded in the joins in progress, each with the id of the node that did.
+    /// Iterates over the seeds at which a member with another address has responded, each with that member's id.
     ///
-    /// A seed that is not that node's address may be a load balancer.
+    /// Such a seed may be a load balancer, or another address of this node.
     pub fn responsive_seeds(&self) -> impl Iterator<Item = (&A, NodeId)> {
-        self.membership.seeds.answered()
+        self.membership.seeds.aliases.iter().map(|(seed, id)| (seed, *id))
     }
 
-    /// Sets whether the driver still tries the backends of a load balancer with [`join_frame`](Self::join_frame).
+    /// Sets whether the driver still searches the LAN, or tries the backends of a load balancer with
+    /// [`join_frame`](Self::join_frame).
     ///
-    /// Meanwhile, for up to `join.timeout`, the node does not form a new cluster with the newcomers that it has met.
+    /// Meanwhile it counts as a [silent seed](crate::Readiness).
     pub fn expect_backends(&mut self, are_expected: bool) {
-        self.membership.seeds.expects_backends = are_expected;
+        let seeds = &mut self.membership.seeds;
+        if core::mem::replace(&mut seeds.expects_backends, are_expected) != are_expected {
+            self.run_effects();
+        }
     }
 
     /// Returns a request frame that joins the cluster of whichever node receives it.

@@ -188,7 +188,8 @@ impl<'a, A: Address> Keys<'a, A> {
 
     /// Returns whether the store has converged, meaning that peers have this node's writes and this node has theirs.
     ///
-    /// This is the case if the last few peers had an identical store and no rumour is active. It is also the case if
+    /// This needs [readiness](Node::readiness). It is the case if the last few peers had an identical store and no
+    /// rumour is active. It is also the case if
     /// this node has completed a full comparison with a peer since its own last write. While other members keep
     /// writing, that comparison runs every 25 [anti-entropy intervals](crate::RepairConfig::interval) (5 s by default).
     /// If this node itself writes continuously, use [`Node::keys_barrier`] instead.
@@ -201,52 +202,33 @@ impl<'a, A: Address> Keys<'a, A> {
     /// Returns whether this node has received the cluster's keys and is keeping up with changes, regardless of its own
     /// writes.
     ///
-    /// This becomes `true` once the node has the keys of three peers and of an established member, which is usually
-    /// the one that admitted it, and has learned from that member which keys were removed. It goes without that history
-    /// if `keys.max` is far too small for it. During a rolling restart, it is
-    /// then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
-    /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
-    ///
-    /// Unreachable peers are skipped once one has confirmed, but other newcomers never replace the established member.
-    /// See [`awaited_source`](Self::awaited_source) and [`joining_seed`](Self::joining_seed).
+    /// This becomes `true` once the node [is ready](Node::readiness) and has the keys of three peers. Unreachable peers
+    /// are skipped once one has confirmed. During a rolling restart, it is then safe to stop the next member. It
+    /// becomes `false` if keys change or differ for 15 s (with the default settings) without a completed comparison,
+    /// and while the node [refuses keys](crate::KeyEvent::Refused).
     #[must_use]
     pub fn is_caught_up(self) -> bool {
         self.is_complete_and(|keys| keys.is_caught_up(&self.0.membership))
     }
 
-    /// Returns the member whose keys this node must receive before it is [caught up](Self::is_caught_up).
-    ///
-    /// If that member dies, the node waits until it returns or is forgotten, or another established member responds.
-    #[must_use]
-    pub fn awaited_source(self) -> Option<NodeId> {
-        self.0.attached.keys.get()?.awaited_source(&self.0.membership.state.table)
-    }
-
-    /// Returns a seed that is itself still joining. It delays [`is_caught_up`](Self::is_caught_up) by up to
-    /// [`JoinConfig::timeout`](crate::JoinConfig::timeout).
-    #[must_use]
-    pub fn joining_seed(self) -> Option<NodeId> {
-        let short = self.0.attached.keys.get()?.joining_seed()?;
-        Some(self.0.membership.state.table.by_short(short)?.member.id)
-    }
-
     /// Returns whether a barrier from [`Node::keys_barrier`] or [`Node::push_barrier`] has completed.
     ///
-    /// It needs no peer if every other member with a key-value store has left or been forgotten. A dead member may be
-    /// alive behind a partition, so the barrier then waits until a peer responds.
+    /// It waits for [readiness](Node::readiness). It needs no peer if every other member with a key-value store has
+    /// left or been forgotten. A dead member may be alive behind a partition, so the barrier then waits until a peer
+    /// responds.
     #[must_use]
     pub fn has_passed(self, barrier: Barrier) -> bool {
         let own = self.0.local().id();
         let mut peers = self.0.members().filter(|member| member.id() != own && member.has_keys());
         let is_last = peers.all(|member| member.status() == Status::Left);
-        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(barrier, is_last))
+        self.is_ready_and(|keys| keys.has_passed(barrier, is_last))
     }
 
-    /// Like [`has_passed`](Self::has_passed), but always needs a peer. Use it if the node has seeds that it has yet to
-    /// reach.
+    /// Like [`has_passed`](Self::has_passed), but always needs a peer. Use it if the node has seeds that it may
+    /// have lost touch with.
     #[must_use]
     pub fn is_confirmed(self, barrier: Barrier) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(barrier, false))
+        self.is_ready_and(|keys| keys.has_passed(barrier, false))
     }
 
     /// Returns whether this node is leaving or has left, and a peer that stays has confirmed its shared keys.
@@ -255,9 +237,18 @@ impl<'a, A: Address> Keys<'a, A> {
         self.0.attached.keys.get().is_some_and(ReplicatedKeys::is_handed_over)
     }
 
-    /// Returns whether the node refuses no keys and meets a condition. A node without a store always does.
+    /// Returns whether the node is ready, refuses no keys and meets a condition. A node without a store always does.
     fn is_complete_and(self, condition: impl FnOnce(&ReplicatedKeys) -> bool) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| !keys.is_refusing() && condition(keys))
+        self.is_ready_and(|keys| !keys.is_refusing() && condition(keys))
+    }
+
+    /// Returns whether the node is ready and meets a condition. A node without a store always does.
+    fn is_ready_and(self, condition: impl FnOnce(&ReplicatedKeys) -> bool) -> bool {
+        self.0
+            .attached
+            .keys
+            .get()
+            .is_none_or(|keys| self.0.membership.is_ready() && condition(keys))
     }
 
     fn store(self) -> Option<&'a Store> {
@@ -367,6 +358,24 @@ impl<A: Address> Node<A> {
         self.command_keys(now, |keys, base| keys.set_key(base, scope, key, value, ttl))?
     }
 
+    /// Sets a shared key to a default, unless it has a value. Returns whether it was absent.
+    ///
+    /// A default loses to every other write or removal, even to an earlier one that this node has not received yet. So
+    /// it does no harm on a node that has wrongly founded a cluster, or is cut off. It does follow a removal or expiry
+    /// that this node knows of. Among different defaults for one key, an arbitrary one wins.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`set_key`](Self::set_key).
+    pub fn set_default(
+        &mut self,
+        now: Instant,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<bool, CommandError> {
+        self.command_keys(now, |keys, base| keys.set_default(base, key, value))?
+    }
+
     /// Sets a shared key from a backup.
     ///
     /// Unlike [`set_key`](Self::set_key), this may use the [headroom](crate::KeysConfig) for replicated keys, so the
@@ -425,7 +434,7 @@ impl<A: Address> Node<A> {
     ///
     /// Once [`Keys::has_passed`] returns `true` for the barrier, that peer has the shared keys that this node wrote
     /// before the call, or newer values. Unlike [`keys_barrier`](Self::keys_barrier), this fetches nothing, so neither
-    /// an unreachable peer nor this node's limits delay it. It does wait until this node has finished its join.
+    /// an unreachable peer nor this node's limits delay it. It does wait for [readiness](Self::readiness).
     pub fn push_barrier(&mut self, now: Instant) -> Barrier {
         self.command_keys(now, |keys, base| keys.push_barrier(base)).unwrap_or_default()
     }

@@ -6,8 +6,8 @@ use core::time::Duration;
 use crate::membership::Membership;
 use crate::transport::slots::{Traffic, Usage};
 use crate::{
-    Address, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId, SendId, Stats,
-    Verdict,
+    Address, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId, Readiness,
+    SendId, Stats, Verdict,
 };
 
 /// **Joining and leaving**: finding the cluster through seeds, and stopping.
@@ -18,47 +18,74 @@ impl<A: Address> Node<A> {
     /// within [`JoinConfig::timeout`](crate::JoinConfig::timeout).
     ///
     /// The node remembers the 64 most recent seeds that did not respond, across all joins. It retries them like the
-    /// seeds from [`set_seeds`](Self::set_seeds), so it also finds a seed that starts later.
+    /// seeds from [`set_seeds`](Self::set_seeds), so it also finds a seed that starts later. Until they respond or
+    /// you [forget](Self::forget_seed) them, it founds no cluster.
     pub fn join(&mut self, now: Instant, seeds: impl IntoIterator<Item = A>) -> JoinId {
         self.command(now, |base, _| base.join(seeds.into_iter().map(A::canonical).collect()))
     }
 
     /// Replaces the list of seeds, which the node retries for as long as it knows no live member at their address.
     ///
-    /// This finds seeds that start later, and reconnects the two sides of a partition. A node without a live peer
-    /// contacts the new seeds immediately. Unresponsive seeds from [`join`](Self::join) are kept in a separate list and
-    /// are not affected.
+    /// This finds seeds that start later, and reconnects the two sides of a partition. A node that is alone or not
+    /// ready contacts the new seeds immediately. Unresponsive seeds from [`join`](Self::join) are kept in a separate
+    /// list and are not affected.
     pub fn set_seeds(&mut self, now: Instant, seeds: impl IntoIterator<Item = A>) {
         self.command(now, |base, _| base.set_seeds(seeds.into_iter().map(A::canonical).collect()));
     }
 
-    /// Stops retrying an address that did not respond to an earlier [`join`](Self::join).
+    /// Stops retrying and awaiting an address that did not respond to an earlier [`join`](Self::join).
     ///
     /// A join that is still in progress continues until its timeout. The list from [`set_seeds`](Self::set_seeds) is not
     /// affected.
     pub fn forget_seed(&mut self, seed: A) {
         self.membership.seeds.forget(&seed.canonical());
+        self.run_effects();
     }
 
-    /// Replaces the list of seeds that are only hints, such as the peers of an earlier run.
+    /// Replaces the list of seeds that are only saved peers of an earlier run.
     ///
-    /// The node contacts a hint like any other seed, but waits for it only after a [`join`](Self::join) through it.
-    /// Once the node [is admitted](Self::is_admitted), an unresponsive hint does not delay
-    /// [`is_settled`](Self::is_settled). Hints do not count for [`expect_seeds`](Self::expect_seeds).
+    /// Also pass them to [`set_seeds`](Self::set_seeds) or [`join`](Self::join). [`Readiness`] waits for them until
+    /// [`JoinConfig::timeout`](crate::JoinConfig::timeout) after the first live peer. Once the node
+    /// [is admitted](Self::is_admitted), an unresponsive one does not delay [`is_settled`](Self::is_settled).
     pub fn set_hints(&mut self, hints: impl IntoIterator<Item = A>) {
         self.membership.seeds.hints = hints.into_iter().map(A::canonical).collect();
     }
 
-    /// Returns whether a member that has finished its own join has admitted this node.
+    /// Returns whether a ready member has admitted this node.
     #[must_use]
     pub fn is_admitted(&self) -> bool {
         self.membership.seeds.is_admitted
     }
 
-    /// Returns the seeds that a join waits for, and all absent seeds if none has responded or no peer is live.
+    /// Returns the silent seeds, and the silent saved peers unless [`Readiness`] has given up on them.
     #[must_use]
     pub fn awaited_seeds(&self) -> Vec<A> {
-        self.membership.seeds.awaited(&self.membership.state.table)
+        let mut seeds = Vec::new();
+        for seed in self.membership.seeds.silent(&self.membership.state.table) {
+            if !seeds.contains(seed) {
+                seeds.push(seed.clone());
+            }
+        }
+        seeds
+    }
+
+    /// Returns whether this node has the cluster's members and keys, or else what it waits for.
+    ///
+    /// Check this before you act on the *absence* of a member or key.
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        self.membership.readiness()
+    }
+
+    /// Makes this node [ready](Self::readiness) without its silent seeds, and without the founding delay.
+    ///
+    /// A node without peers is ready at once. Any other first fetches the keys of its live peers, for at most half of
+    /// [`JoinConfig::timeout`](crate::JoinConfig::timeout), or joins a ready one as usual. The other newcomers follow.
+    ///
+    /// Call this only if you know that no silent seed leads to a cluster, or accept starting without its keys. Never
+    /// call it at every start, except in a test.
+    pub fn bootstrap(&mut self, now: Instant) {
+        self.command(now, |base, _| base.bootstrap());
     }
 
     /// Starts a graceful leave, so that other members see this node as having left rather than failed.
@@ -71,7 +98,8 @@ impl<A: Address> Node<A> {
     /// Keep driving the node until it reports [`LocalEvent::Left`](crate::LocalEvent::Left), which happens when enough
     /// members have acknowledged the leave, or after [`Config::leave_timeout`](crate::Config::leave_timeout).
     ///
-    /// Any join in progress ends, and its seeds are notified of the leave. Calling this method again has no effect.
+    /// A join in progress continues for as long as written keys need a peer, and its seeds are notified of the leave.
+    /// Calling this method again has no effect.
     pub fn leave(&mut self, now: Instant) {
         self.command(now, Membership::leave);
     }

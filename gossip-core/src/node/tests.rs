@@ -91,7 +91,9 @@ const BUDGET: usize = 1_200;
 
 fn node(index: u32, config: Config) -> Node<u32> {
     let local = Local::new(id(index), Epoch::new(1).unwrap(), index).cluster("test");
-    Node::new(Instant::ORIGIN, local, config, [index as u8; 32]).unwrap()
+    let mut node = Node::new(Instant::ORIGIN, local, config, [index as u8; 32]).unwrap();
+    node.bootstrap(Instant::ORIGIN);
+    node
 }
 
 fn datagrams_only() -> Config {

@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::{Instant, NodeId};
+use gossip_core::events::JoinError;
+use gossip_core::{Instant, NodeId, Readiness, SearchCause};
 
 use super::State;
-use super::readiness::JoinProgress;
 use crate::Warning;
 use crate::error::NotReadyCause;
 use crate::seeds::live_peers;
@@ -14,20 +14,20 @@ use crate::trace::Entry;
 impl State {
     /// Logs the cause after a failed wait, and while the node stays unready for longer than a join takes. Repeats are
     /// left out.
-    pub(super) fn report_cause(&mut self, now: Instant, progress: JoinProgress) {
+    pub(super) fn report_cause(&mut self, now: Instant) {
         let period = self.node.config().join.timeout * 3 / 2;
         let is_due = self.cause_log.due.take_if(|at| *at <= now).is_some();
         self.cause_log.is_overdue |= is_due;
-        if progress == JoinProgress::Stopped {
+        if !self.is_running() {
             return;
         }
-        if (self.readiness.take_failure() || is_due) && !self.readiness.only_awaits_vote() {
+        if (self.waiters.take_failure() || is_due) && !self.only_awaits_vote() {
             let cause = self.cause();
             if self.cause_log.last.replace(cause.clone()).as_ref() != Some(&cause) {
                 self.log.push(Entry::NotReady(cause));
             }
         }
-        if self.readiness.is_ready() {
+        if self.is_ready() {
             self.cause_log.due = None;
             self.log.extend(self.cause_log.last.take().map(|_| Entry::ReadyLate));
         } else {
@@ -36,10 +36,12 @@ impl State {
     }
 
     pub(crate) fn why_not_ready(&self) -> Option<NotReadyCause> {
-        match self.join_progress() {
-            JoinProgress::Stopped => Some(NotReadyCause::Stopped),
-            _ if self.readiness.only_awaits_vote() => Some(NotReadyCause::Vote),
-            _ => (!self.readiness.is_ready()).then(|| self.cause()),
+        if !self.is_running() {
+            Some(NotReadyCause::Stopped)
+        } else if self.only_awaits_vote() {
+            Some(NotReadyCause::Vote)
+        } else {
+            (!self.is_ready()).then(|| self.cause())
         }
     }
 
@@ -48,8 +50,12 @@ impl State {
         let filter = &self.warning_filter;
         let mut warnings = filter.recent(now, self.node.config().join.timeout * 3);
         // The filter also remembers seeds that were removed, or were only used for one join.
-        warnings.extend(self.seeds.unresolved(true).filter_map(|name| filter.lookup_failure(name)));
-        if self.node.live_peer_count() == 0 && self.has_other_seeds() {
+        warnings.extend(self.seeds.unresolved().filter_map(|name| filter.lookup_failure(name)));
+        if self.node.live_peer_count() > 0 {
+            let failed = self.failed_seeds().into_iter().map(|seed| (seed, JoinError::NoAnswer));
+            let seeds = Vec::from_iter(failed);
+            warnings.extend((!seeds.is_empty()).then_some(Warning::NoSeed { seeds }));
+        } else if self.has_other_seeds() {
             warnings.extend(filter.join_failures(&Vec::from_iter(self.seeds.addresses())));
         }
         warnings.extend(filter.discovery_failure.clone());
@@ -57,44 +63,54 @@ impl State {
         warnings
     }
 
-    /// Returns the most specific reason why the members or keys have not converged.
+    /// Returns the most specific reason why the node is not ready, or its barrier has not passed.
     fn cause(&self) -> NotReadyCause {
-        let Self { node, seed_probes, .. } = self;
-        let keys = node.keys();
-        let member = |id: Option<NodeId>| node.member(&id?);
+        let own = *self.node.local().address();
+        let address = |id: NodeId| self.node.member(&id).map_or(own, |member| *member.address());
+        if let Some(cause) = self.shared_address() {
+            return cause;
+        }
+        let cause = match self.node.readiness() {
+            _ if self.node.keys().is_refusing() => return NotReadyCause::KeyLimit,
+            Readiness::Searching(cause) => cause,
+            Readiness::Ready if self.node.live_peer_count() == 0 => SearchCause::SilentSeeds,
+            Readiness::Syncing | Readiness::Ready => return NotReadyCause::Keys,
+        };
+        match cause {
+            // It only seems dead, because this node's packets for it come back.
+            SearchCause::Source(id) | SearchCause::DeadSource(id) if address(id) == own => {
+                NotReadyCause::SharedAddress(own)
+            }
+            SearchCause::DeadSource(id) => NotReadyCause::DeadSource(id),
+            SearchCause::WaitingMember(id) => NotReadyCause::JoiningSeed(address(id)),
+            SearchCause::Member(id) => NotReadyCause::Newcomer(address(id)),
+            SearchCause::FoundingDelay => NotReadyCause::FoundingDelay,
+            SearchCause::SilentSeeds => self.silent_seeds(),
+            _ => NotReadyCause::Members,
+        }
+    }
+
+    fn silent_seeds(&self) -> NotReadyCause {
         let is_blocked = |seed: &&SocketAddr| {
             self.local_address.sends_udp && self.warning_filter.has_timed_out(seed)
         };
-        let addresses = node.awaited_seeds().into_iter().map(|seed| seed.to_string());
-        let names = self.seeds.unresolved(!node.is_admitted());
+        let addresses = self.node.awaited_seeds().into_iter().map(|seed| seed.to_string());
+        let names =
+            self.unresolved_seeds().chain(self.seeds.discovery.is_searching.then_some("mDNS"));
         let seeds = Vec::from_iter(names.map(str::to_owned).chain(addresses));
-        let own = node.local().address();
-        let source = member(keys.awaited_source());
-        if let Some(cause) = self.shared_address() {
-            cause
-        } else if source.is_some_and(|source| source.address() == own) {
-            // It only seems dead, because this node's packets for it come back.
-            NotReadyCause::SharedAddress(*own)
-        } else if keys.is_refusing() {
-            NotReadyCause::KeyLimit
-        } else if let Some(source) = source.filter(|it| !it.status().is_live()) {
-            NotReadyCause::DeadSource(source.id())
-        } else if let Some(seed) = seed_probes.reachable.iter().find(is_blocked) {
+        if let Some(seed) = self.seed_probes.reachable.iter().find(is_blocked) {
             NotReadyCause::UdpBlocked(*seed)
-        } else if let Some(seed) = seed_probes.awaited_balancer() {
+        } else if let Some(seed) = self.seed_probes.awaited_balancer() {
             NotReadyCause::LoadBalancer(seed)
-        } else if node.live_peer_count() == 0 {
+        } else if self.lacks_saved_keys {
+            NotReadyCause::DamagedKeys
+        } else if seeds.is_empty() {
+            // A name lists only this node so far.
+            NotReadyCause::FoundingDelay
+        } else if self.node.live_peer_count() == 0 {
             NotReadyCause::NoMember(seeds)
-        } else if !seeds.is_empty() {
-            NotReadyCause::Seeds(seeds)
-        } else if source.is_some() {
-            NotReadyCause::Keys
-        } else if let Some(seed) = member(keys.joining_seed()) {
-            NotReadyCause::JoiningSeed(*seed.address())
-        } else if !node.is_settled() {
-            NotReadyCause::Members
         } else {
-            NotReadyCause::Keys
+            NotReadyCause::Seeds(seeds)
         }
     }
 

@@ -126,7 +126,7 @@ impl State {
     fn is_search_due(&self) -> bool {
         let own = self.node.local().id();
         let members = self.node.live_peer_count() as u64 + 1;
-        !self.readiness.is_ready()
+        !self.is_joined
             || self.seeds.discovery.is_searching
             || self.is_alone()
             || self.node.live_members().all(|member| member.id() >= own)
@@ -135,7 +135,7 @@ impl State {
 
     /// Returns the time until the next round.
     fn search_pause(&self) -> Duration {
-        if self.readiness.is_ready() {
+        if self.is_joined {
             self.node.config().join.reconnect_interval
         } else if self.seeds.discovery.is_searching {
             RETRY_PAUSE
@@ -167,8 +167,7 @@ impl State {
             discovery.is_searching = false;
             kept.clone_from(&round.seeds);
         }
-        discovery.is_healing = self.readiness.is_ready();
-        if discovery.is_healing {
+        if self.is_joined {
             // The next search may be minutes away, and forged seeds must not stay in use for so long.
             kept.clear();
         }
@@ -202,9 +201,9 @@ impl State {
         let known = std::mem::replace(&mut self.seeds.discovery.found, found.clone());
         self.apply_seeds(now, Vec::new());
         found.retain(|seed| !known.contains(seed));
-        // A core that lists peers would try only one seed per reconnect interval.
+        // A ready core that lists peers would try only one seed per reconnect interval.
         let lists_peers = self.node.live_peer_count() > 0 || self.node.is_isolated();
-        if lists_peers && self.is_running() && !found.is_empty() {
+        if self.is_joined && lists_peers && self.is_running() && !found.is_empty() {
             self.node.join(now, found.iter().copied());
             // It would also retry a silent address from a join indefinitely.
             for seed in found {

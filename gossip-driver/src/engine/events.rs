@@ -102,7 +102,7 @@ impl State {
             return;
         }
         self.id.set(id);
-        self.joins.own_seeds.change_id(id);
+        self.joins.own = id;
         if let Some(writer) = &mut self.snapshot_writer {
             writer.check_now(now);
         }
@@ -143,7 +143,9 @@ impl State {
             }
             Event::Join(JoinEvent::Finished { id, outcomes }) => {
                 self.seed_probes.finished(*id);
-                self.joins.finished(*id, outcomes);
+                for seed in self.joins.finished(*id, outcomes) {
+                    self.node.forget_seed(seed);
+                }
                 self.find_balancers(now, outcomes);
                 self.warn_of_failed_join(outcomes);
             }

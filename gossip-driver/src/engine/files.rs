@@ -10,6 +10,7 @@ use super::{Engine, State};
 use crate::error::KeysFileError;
 use crate::files::Snapshot;
 use crate::files::keys_log::Batch;
+use crate::files::keys_writer::RestoredKeys;
 use crate::files::keys_writer::{Flush, KeysWriter};
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::resolver::spawn_thread;
@@ -164,7 +165,8 @@ impl State {
             self.warn_at_start(now, &writer.path, writer.was_damaged, writer.write_error());
         }
         if let Some(writer) = &keys {
-            self.warn_at_start(now, writer.file.path(), writer.was_damaged, writer.write_error());
+            let was_damaged = writer.restored == RestoredKeys::Damaged;
+            self.warn_at_start(now, writer.file.path(), was_damaged, writer.write_error());
         }
         self.snapshot_writer = snapshot;
         self.keys_writer = keys;

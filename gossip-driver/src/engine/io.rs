@@ -190,7 +190,7 @@ impl Driven for Engine {
             state.leases.release_at(),
             state.direct.deadline(),
             state.joins.deadline(),
-            state.readiness.deadline(),
+            state.waiters.deadline(),
             state.cause_log.due,
             state.revisions.deadline(),
             state.seeds.deadline(),

@@ -48,7 +48,7 @@ impl State {
     }
 
     pub(crate) fn lease_status(&self, now: Instant) -> LeaseStatus {
-        self.leases.status(&self.node, self.clocks(now), self.readiness.only_awaits_vote())
+        self.leases.status(&self.node, self.clocks(now), self.only_awaits_vote())
     }
 
     /// Handles the events of the state machine. Without a `cause`, the lost leases have expired.

@@ -15,7 +15,6 @@ mod io;
 mod leases;
 mod metrics;
 mod queries;
-mod readiness;
 mod ready;
 mod revisions;
 mod seeds;
@@ -25,6 +24,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod waiters;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -37,6 +37,7 @@ use std::time::Instant;
 use gossip_core::{CommandError, Config, NodeId};
 use parking_lot::Mutex;
 
+pub(crate) use self::ready::LastRun;
 pub(crate) use self::state::{State, members};
 use crate::clock::Clock;
 use crate::connections::budget::IdleBudget;
@@ -90,7 +91,7 @@ impl Engine {
         let link = Link::new(id.clone(), state.local_address.bound, clock);
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
-        let engine = Self {
+        Self {
             delivered: state.delivered.clone(),
             shared: Shared::new(&link, id.clone(), state, move |entry| entry.log(id.get())),
             link,
@@ -104,12 +105,17 @@ impl Engine {
             #[cfg(feature = "signal")]
             is_signalled: AtomicBool::new(false),
             config,
-        };
-        engine.shared.command(|state, now| {
-            let known = state.seeds.address_lists().flatten().chain(state.awaited_hints());
-            state.apply_seeds(now, known.copied().collect());
+        }
+    }
+
+    /// Begins the join.
+    pub(crate) fn start(&self, last_run: &LastRun, is_bootstrapped: bool) {
+        self.shared.command(|state, now| {
+            state.start_join(now, last_run);
+            if is_bootstrapped {
+                state.node.bootstrap(now);
+            }
         });
-        engine
     }
 
     pub(crate) fn id(&self) -> NodeId {

@@ -21,9 +21,15 @@ use crate::shared::DriverState;
 use crate::trace::Entry;
 
 impl State {
+    /// Returns whether the node still contacts new seeds. One that leaves before it is ready may have writes for them.
+    fn takes_seeds(&self) -> bool {
+        self.driver == DriverState::Running
+            || (self.driver == DriverState::Leaving && !self.is_joined)
+    }
+
     /// Joins through some addresses of a seed, unless the node is about to stop.
     fn join_through(&mut self, now: Instant, slot: SeedSlot, addresses: &[SocketAddr]) {
-        if self.driver != DriverState::Running || addresses.is_empty() {
+        if !self.takes_seeds() || addresses.is_empty() {
             return;
         }
         self.update_address(now, true, addresses);
@@ -43,7 +49,10 @@ impl State {
         match self.check_resolution(seed, result) {
             Ok(addresses) => {
                 self.join_through(now, slot, &addresses[asked..]);
-                self.joins.resolved(slot);
+                if !self.is_joined {
+                    self.seeds.add_joined(addresses);
+                }
+                self.joins.resolved(slot, seed);
             }
             Err(error) => self.joins.failed(slot, error),
         }
@@ -73,10 +82,14 @@ impl State {
 }
 
 impl Engine {
-    /// Joins through each seed separately, as soon as its name resolves.
-    pub(crate) fn join(self: &Arc<Self>, seeds: Vec<String>) -> Pending<Vec<SeedOutcome>> {
+    /// Joins through each seed separately, as soon as its name resolves. With `is_once`, it forgets those that fail.
+    pub(crate) fn join(
+        self: &Arc<Self>,
+        seeds: Vec<String>,
+        is_once: bool,
+    ) -> Pending<Vec<SeedOutcome>> {
         let (ticket, running) = self.shared.command(|state, now| {
-            let ticket = state.joins.begin(now, seeds.iter().cloned());
+            let ticket = state.joins.begin(now, seeds.iter().cloned(), is_once);
             let running = state.driver == DriverState::Running;
             if !running {
                 state.joins.stop();
@@ -85,7 +98,7 @@ impl Engine {
         });
         let seeds = if running { seeds } else { Vec::new() };
         for (index, seed) in seeds.into_iter().enumerate() {
-            let slot = SeedSlot { ticket, index };
+            let slot = SeedSlot { ticket, index, is_once };
             let Ok(seed) = parse_seed(&seed) else {
                 let error = AmbiguousHost::check(&seed).err().map_or(SeedError::NoPort, Into::into);
                 self.shared.update(|state, _| {
@@ -139,7 +152,7 @@ impl State {
     /// Joins through `fresh` addresses immediately and gives the core all seeds, unless the node is stopping.
     pub(crate) fn apply_seeds(&mut self, now: Instant, fresh: Vec<SocketAddr>) {
         self.update_address(now, true, &[]);
-        if self.driver != DriverState::Running {
+        if !self.takes_seeds() {
             return;
         }
         let literals =
@@ -148,13 +161,21 @@ impl State {
             // The warning is all that a configured seed needs.
             let _ = self.check_resolution(&seed, Ok(vec![address]));
         }
+        // The core must not see a moment without the silent seeds, in which it could found a cluster.
+        self.expected_seeds = self.expected_seeds.max(self.count_unknown_seeds(now));
+        self.node.expect_seeds(self.expected_seeds);
+        let (seeds, dropped) = self.seeds.take_for_core(*self.node.local().address());
+        // The core would keep awaiting a seed whose join had failed.
+        for seed in dropped {
+            self.node.forget_seed(seed);
+            self.seed_probes.forget_balancer(&seed);
+        }
         self.node.set_hints(self.seeds.hints());
         // The join comes first, so that the node does not contact its seeds twice.
         if !fresh.is_empty() {
             self.begin_join(now, fresh);
         }
-        let discovered = self.seeds.discovery.found.iter().copied();
-        self.node.set_seeds(now, self.seeds.addresses().chain(discovered));
+        self.node.set_seeds(now, seeds);
     }
 }
 
@@ -162,14 +183,7 @@ impl Engine {
     /// Replaces the configured seeds.
     pub(crate) fn set_seeds(&self, seeds: Vec<String>) {
         self.shared.command(|state, now| {
-            let before = Vec::from_iter(state.seeds.addresses());
             let fresh = state.seeds.replace(now, seeds);
-            // The core would keep retrying a removed seed whose join had failed.
-            for removed in
-                before.into_iter().filter(|seed| !state.seeds.addresses().any(|it| it == *seed))
-            {
-                state.node.forget_seed(removed);
-            }
             state.apply_seeds(now, fresh);
         });
     }
@@ -239,9 +253,23 @@ impl State {
     ) {
         for &(seed, outcome) in outcomes {
             if outcome.is_ok_and(|id| is_balancer(&self.node, seed, id)) {
-                self.seed_probes.add_balancer(now, seed, !self.node.is_admitted());
+                self.add_balancer(now, seed);
             }
         }
+    }
+
+    fn add_balancer(&mut self, now: Instant, seed: SocketAddr) {
+        let is_awaited = !self.node.is_admitted() && !self.is_joined;
+        if !self.is_peer_address(seed) {
+            self.seed_probes.add_balancer(now, seed, is_awaited);
+        }
+    }
+
+    /// Returns whether a seed is the address of a live or saved peer. It is then no load balancer.
+    pub(super) fn is_peer_address(&self, seed: SocketAddr) -> bool {
+        let own = self.node.local().id();
+        self.seeds.hints().any(|hint| hint == seed)
+            || self.node.live_members().any(|it| *it.address() == seed && it.id() != own)
     }
 
     fn on_seed_probe(
@@ -258,21 +286,19 @@ impl State {
                 let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
                 self.seed_probes.on_backend(now);
             }
-            (true, None) => self.seed_probes.on_backend_failed(now),
             (false, Some(reply)) if reply.is_empty() => {
                 self.node.handle_foreign(&seed);
                 self.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
             }
             (false, Some(_)) => self.on_seed_reachable(now, seed),
-            (false, None) => {}
+            (_, None) => {}
         }
     }
 
     /// Handles a probe's reply from a seed of this cluster whose address belongs to no live member.
     fn on_seed_reachable(&mut self, now: Instant, seed: SocketAddr) {
         if self.node.live_peer_count() > 0 {
-            let is_urgent = !self.node.is_admitted() && !self.readiness.is_ready();
-            self.seed_probes.add_balancer(now, seed, is_urgent);
+            self.add_balancer(now, seed);
         } else {
             self.seed_probes.reachable.insert(seed);
             // Unlike the core's own retries, a join reveals a load balancer whose backends have started late.

@@ -7,14 +7,15 @@ use gossip_core::events::JoinError;
 use gossip_core::lease::Leases;
 use gossip_core::{Instant, NodeId, Status};
 
-use super::readiness::{CauseLog, Readiness};
 use super::revisions::Revisions;
+use super::waiters::{CauseLog, Waiters};
 use crate::clock::{Clock, WallClockMonitor};
 use crate::connections::member_addresses::{MemberAddresses, possibly_live_members};
 use crate::direct::queues::Direct;
 use crate::entropy::Randomness;
 use crate::files::Snapshot;
-use crate::files::keys_writer::KeysWriter;
+use crate::files::keys_writer::{Flush, KeysWriter};
+use crate::files::snapshot::Standing;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::queues::events::Subscribers;
 use crate::queues::keys::KeyWatchers;
@@ -47,7 +48,17 @@ pub(crate) struct State {
     pub(crate) seeds: Seeds,
     /// Whether the members in the snapshot may have the cluster's keys, so that this node is not ready without a peer.
     pub(crate) awaits_restored: bool,
-    pub(crate) readiness: Readiness,
+    /// Whether the core was ready after the last input.
+    pub(super) is_joined: bool,
+    /// The number of silent seeds that the core was told to expect.
+    pub(super) expected_seeds: usize,
+    /// Whether the keys file was damaged, and the node has not been ready since.
+    pub(super) lacks_saved_keys: bool,
+    /// After a restart, the time until which a name that lists only this node counts as silent.
+    pub(super) restart_delay: Option<Instant>,
+    /// The write of the keys with which the node has become ready.
+    pub(super) ready_flush: Option<Flush>,
+    pub(crate) waiters: Waiters,
     pub(super) cause_log: CauseLog,
     pub(crate) revisions: Revisions,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
@@ -98,7 +109,13 @@ impl State {
             was_shut_down: false,
             randomness,
             joins: Joins::new(id, config.join.timeout),
-            readiness: Readiness::default(),
+            is_joined: false,
+            expected_seeds: 0,
+            lacks_saved_keys: restored.standing == Standing::LacksKeys,
+            restart_delay: (restored.standing == Standing::Ready)
+                .then(|| clock.now() + config.join.timeout / 2),
+            ready_flush: None,
+            waiters: Waiters::default(),
             cause_log: CauseLog::default(),
             subscribers: Subscribers::default(),
             key_watchers: KeyWatchers::default(),
@@ -135,15 +152,15 @@ impl State {
 
     /// Returns whether the member list has converged, the driver is running, and no seed is still being resolved.
     pub(crate) fn is_settled(&self) -> bool {
-        self.node.is_settled() && !self.is_joining_or_stopped()
+        self.node.is_settled()
+            && !self.is_resolving_or_stopped()
+            && !self.seeds.is_joining()
+            && (!self.seeds.discovery.is_searching || self.node.is_admitted())
     }
 
-    /// Returns whether the node has stopped, or still looks for its seeds.
-    pub(crate) fn is_joining_or_stopped(&self) -> bool {
-        self.driver == DriverState::Stopped
-            || self.seeds.is_joining()
-            || self.joins.is_resolving()
-            || self.seeds.discovery.is_awaited(&self.node)
+    /// Returns whether the node has stopped, or resolves a name for a join of the application.
+    pub(crate) fn is_resolving_or_stopped(&self) -> bool {
+        self.driver == DriverState::Stopped || self.joins.is_resolving()
     }
 
     /// Reseeds the nonce generator, unless system entropy is unavailable.

@@ -144,7 +144,7 @@ fn with_isolation_timeout() -> Config {
     Config::lan().with(|config| config.detector.isolation_timeout = Some(Duration::from_secs(30)))
 }
 
-fn gossip(nodes: &Nodes, index: usize) -> &Gossip {
+fn gossip(nodes: &[(SocketAddr, Prepared)], index: usize) -> &Gossip {
     &nodes[index].1.handle
 }
 

@@ -269,20 +269,20 @@ pub enum SeedError {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotReady {
-    /// The node has seeds but no live peer, because the seeds are down, unreachable or rejecting it.
+    /// The node has no live peer, because its seeds are down, unreachable or rejecting it. A node that is its own
+    /// only seed also gives this error during its founding delay.
     ///
     /// [`Warning::NoSeed`](crate::Warning::NoSeed) gives the reason for each seed.
     #[error(
         "not ready in time: no other member was found through the seeds; the log names the cause"
     )]
     NoMember,
-    /// The node has a live peer, but the member list is still changing, or a seed is unresponsive or still joining.
+    /// The node has a live peer, but no ready member has sent it the member list, and the cluster is not founded yet.
     #[error(
-        "not ready in time: a seed is unresponsive or still joining, or the member list has not converged; the log \
-         names the cause"
+        "not ready in time: no ready member was found, and a seed may be unresponsive; the log names the cause"
     )]
     MembersNotConverged,
-    /// The member list has converged, but the keys have not, or some are [refused](gossip_core::Keys::is_refusing).
+    /// The node has the members, but not the keys, or some are [refused](gossip_core::Keys::is_refusing).
     #[error("not ready in time: the keys have not converged; the log names the cause")]
     KeysNotConverged,
     /// The node is leaving or has stopped.

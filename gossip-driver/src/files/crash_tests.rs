@@ -273,7 +273,7 @@ impl Host {
                 break;
             }
         }
-        assert!(!self.writer.was_damaged);
+        assert_ne!(self.writer.restored, super::keys_writer::RestoredKeys::Damaged);
         self.batch = None;
         self.flushes.clear();
         self.versions = (0..4).map(|key| (key, vec![value_of(&self.node, key)])).collect();

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::keys_log::{Backup, KeysLog};
-use super::keys_writer::KeysWriter;
+use super::keys_writer::{KeysWriter, RestoredKeys};
 use super::{KeysFile, LogEnd, is_disk_full};
 use crate::clock::Clock;
 use crate::error::KeysFileError;
@@ -23,6 +23,7 @@ impl KeysWriter {
         file: KeysFile,
     ) -> Result<Self, KeysFileError> {
         let mut restore = Restore { clock, node, backup: None, error: None };
+        let had_file = file.path().exists();
         restore.merge_current(&file)?;
         let was_damaged = restore.error.is_some();
         let merged = restore.merge_overflow(&file)?;
@@ -30,7 +31,12 @@ impl KeysWriter {
         // Discard the events for the restored keys, because there is no subscriber yet.
         while node.poll_event().is_some() {}
         let mut writer = Self::new(clock.now(), file.clone(), KeysLog::new(file, backup));
-        writer.was_damaged = was_damaged;
+        writer.restored = match node.keys().records() {
+            _ if was_damaged => RestoredKeys::Damaged,
+            0 if !had_file => RestoredKeys::NoFile,
+            0 => RestoredKeys::None,
+            _ => RestoredKeys::Some,
+        };
         writer.error = error.map(Arc::new);
         while let Some(batch) = writer.next_batch(clock.now(), clock.wall(), node) {
             let result = writer.log.lock().write(&batch);
@@ -317,7 +323,7 @@ mod tests {
         for is_first in [true, false] {
             let mut node = node_with(Config::lan(), 1);
             let writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-            assert_eq!(writer.was_damaged, is_first);
+            assert_eq!(writer.restored == RestoredKeys::Damaged, is_first);
             assert_eq!(node.keys().iter().map(|it| it.key).collect::<Vec<_>>(), [b"before"]);
             assert_eq!(fs::read(folder.path().join("keys.unused")).unwrap(), bytes);
         }

@@ -42,6 +42,16 @@ pub(crate) struct Flush {
     failures: u64,
 }
 
+/// What a start has found in the keys file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum RestoredKeys {
+    #[default]
+    NoFile,
+    None,
+    Some,
+    Damaged,
+}
+
 /// A node's keys file and its write schedule.
 pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
@@ -74,8 +84,7 @@ pub(crate) struct KeysWriter {
     backoff: Duration,
     /// The error of the last write, until the changes are on disk again.
     failure: Option<Arc<KeysFileError>>,
-    /// Whether the file was damaged at the start.
-    pub(crate) was_damaged: bool,
+    pub(crate) restored: RestoredKeys,
     /// The last error.
     pub(crate) error: Option<Arc<KeysFileError>>,
 }
@@ -103,7 +112,7 @@ impl KeysWriter {
             failed_at: now,
             backoff: RETRY_INTERVAL,
             failure: None,
-            was_damaged: false,
+            restored: RestoredKeys::NoFile,
             error: None,
         }
     }

@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 use crate::Node;
 use crate::error::SnapshotError;
+use crate::files::keys_writer::RestoredKeys;
 use crate::files::replace::Replacement;
 use crate::files::{NEW, read, with_suffix};
 
@@ -21,8 +22,23 @@ const VERSION: u8 = 1;
 /// The byte after the checksum that marks version 2 of the format, which means [`Snapshot::was_last`].
 const VERSION_OF_LAST: u8 = 2;
 
+/// The byte after the checksum that marks version 3, which a [`Standing`] follows.
+const VERSION_OF_STANDING: u8 = 3;
+
 /// The checksum of the version byte and the fields.
 const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+
+/// Whether the node that wrote a snapshot had been ready. The discriminant is the byte in the file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Standing {
+    Unready = 0,
+    Ready = 1,
+    /// Its keys file was damaged, and it has not been ready since.
+    LacksKeys = 2,
+    /// Version 1 of the format does not say.
+    #[default]
+    Unknown,
+}
 
 /// The state that lets a restarted node keep its identity and rejoin its cluster.
 ///
@@ -31,7 +47,8 @@ const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 /// # Format
 ///
 /// The file holds a version byte (1), the first three fields in [postcard](https://postcard.jamesmunns.com) encoding,
-/// and a CRC-32C of those bytes. If [`was_last`](Self::was_last) is set, the byte 2 follows.
+/// and a CRC-32C of those bytes. If [`was_last`](Self::was_last) is set, the byte 2 follows. Otherwise a node appends
+/// the byte 3, and then 1 if it has been ready, 2 if it has not since its keys file was damaged, and else 0.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Snapshot {
@@ -44,6 +61,9 @@ pub struct Snapshot {
     /// Whether all peers had left or were forgotten. A restarted node still contacts them, but is ready without them.
     #[serde(skip)]
     pub was_last: bool,
+    /// It does not count if `was_last` is set, which implies that the node was ready.
+    #[serde(skip)]
+    pub(crate) standing: Standing,
 }
 
 impl Snapshot {
@@ -59,7 +79,7 @@ impl Snapshot {
     /// Creates a snapshot.
     #[must_use]
     pub fn new(id: NodeId, epoch: Epoch, members: Vec<SocketAddr>) -> Self {
-        Self { id, epoch, members, was_last: false }
+        Self { id, epoch, members, was_last: false, standing: Standing::Unknown }
     }
 
     /// Reads the file at `path`, or returns `None` if it does not exist.
@@ -77,6 +97,12 @@ impl Snapshot {
         match decode(&bytes) {
             Some((mut snapshot, rest)) if bytes.len() as u64 <= Self::MAX_SIZE => {
                 snapshot.was_last = rest == [VERSION_OF_LAST];
+                snapshot.standing = match rest {
+                    [VERSION_OF_STANDING, 0] => Standing::Unready,
+                    [VERSION_OF_STANDING, 1] => Standing::Ready,
+                    [VERSION_OF_STANDING, 2] => Standing::LacksKeys,
+                    _ => Standing::Unknown,
+                };
                 snapshot.members.truncate(Self::MAX_MEMBERS);
                 Ok(Some(snapshot))
             }
@@ -94,7 +120,11 @@ impl Snapshot {
     pub fn save(&self, path: &Path) -> Result<(), SnapshotError> {
         let members = &self.members[..self.members.len().min(Self::MAX_MEMBERS)];
         let mut bytes = encode(self.id, self.epoch, members);
-        bytes.extend(self.was_last.then_some(VERSION_OF_LAST));
+        if self.was_last {
+            bytes.push(VERSION_OF_LAST);
+        } else if self.standing != Standing::Unknown {
+            bytes.extend([VERSION_OF_STANDING, self.standing as u8]);
+        }
         Replacement::write_whole(path, NEW, &bytes).map_err(|source| failed(path, "write", source))
     }
 
@@ -110,6 +140,22 @@ impl Snapshot {
             }
             loaded => Ok((loaded?, None)),
         }
+    }
+
+    /// Lowers the standing to what the restored keys justify, and settles an unknown one.
+    pub(crate) fn review_standing(&mut self, keys: RestoredKeys) {
+        let was_ready = self.standing == Standing::Ready
+            || (self.standing == Standing::Unknown && keys == RestoredKeys::Some);
+        // Without its keys, a node must not outvote a silent seed that may have them.
+        let has_all_keys = keys != RestoredKeys::NoFile || self.members.is_empty();
+        self.standing = if keys == RestoredKeys::Damaged || self.standing == Standing::LacksKeys {
+            Standing::LacksKeys
+        } else if self.was_last || (was_ready && has_all_keys) {
+            Standing::Ready
+        } else {
+            Standing::Unready
+        };
+        self.was_last &= self.standing == Standing::Ready;
     }
 
     /// Takes a snapshot of a running node: a sample of its live members, then as many dead and `restored` members as

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use gossip_core::{Instant, Status};
 
 use crate::error::SnapshotError;
+use crate::files::snapshot::Standing;
 use crate::files::{Snapshot, is_disk_full};
 use crate::{Node, trace};
 
@@ -16,8 +17,8 @@ pub(crate) struct SnapshotWriter {
     /// The content of the file, unless the last write has failed.
     written: Snapshot,
     has_failed: bool,
-    /// Whether the node has been ready beside a live peer, so that the members in the file are superseded.
-    pub(crate) has_converged_with_peer: bool,
+    /// Whether the node has been ready in this run, so that the members in the file are superseded.
+    is_ready: bool,
     /// The member list's fingerprint and the number of restored members when the file was last found up to date. This
     /// avoids scanning a large member list.
     checked: Option<(u64, usize)>,
@@ -66,7 +67,7 @@ impl SnapshotWriter {
             path,
             written,
             has_failed: false,
-            has_converged_with_peer: false,
+            is_ready: false,
             checked: None,
             deadline,
             was_damaged: error.is_some(),
@@ -89,6 +90,14 @@ impl SnapshotWriter {
         self.deadline = self.deadline.map(|_| now);
     }
 
+    /// Records that the node is ready, and that its keys are on disk.
+    pub(crate) fn on_ready(&mut self, now: Instant) {
+        if !std::mem::replace(&mut self.is_ready, true) {
+            self.checked = None;
+            self.check_now(now);
+        }
+    }
+
     /// Returns whether to write the file now.
     pub(crate) fn is_stale(&mut self, now: Instant, node: &Node, restored: &[SocketAddr]) -> bool {
         if self.deadline.is_none_or(|deadline| deadline > now) {
@@ -105,14 +114,15 @@ impl SnapshotWriter {
     /// Returns the snapshot that the file should hold. A node that lists no live or dead peer keeps the members of the
     /// file. So does an isolated node, which may have forgotten members that are alive.
     pub(crate) fn next(&self, node: &Node, restored: &[SocketAddr]) -> Snapshot {
-        if node.is_isolated() {
-            return Snapshot::of(node, &self.written.members);
-        }
-        let mut snapshot = Snapshot::of(node, restored);
-        if node.live_peer_count() == 0 && node.members().all(|it| it.status() != Status::Dead) {
+        let kept = if node.is_isolated() { &self.written.members } else { restored };
+        let mut snapshot = Snapshot::of(node, kept);
+        snapshot.standing = if self.is_ready { Standing::Ready } else { self.written.standing };
+        let is_alone =
+            node.live_peer_count() == 0 && node.members().all(|it| it.status() != Status::Dead);
+        if is_alone && !node.is_isolated() {
             snapshot.members.clone_from(&self.written.members);
-            snapshot.was_last = !snapshot.members.is_empty()
-                && (self.has_converged_with_peer || self.written.was_last);
+            snapshot.was_last =
+                !snapshot.members.is_empty() && (self.is_ready || self.written.was_last);
         }
         snapshot
     }

@@ -199,6 +199,26 @@ impl Keys<'_> {
         self.write(scope, key.as_ref(), value.as_ref(), Some(ttl))
     }
 
+    /// Sets a shared key to a default, unless it has a value. Returns whether it was absent.
+    ///
+    /// Use this instead of a read followed by [`set`](Self::set). A default loses to every other write or removal, even
+    /// to an earlier one that this node has not received yet, so it cannot overwrite the cluster's value. See
+    /// [`Node::set_default`](gossip_core::Node::set_default).
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`set`](Self::set).
+    pub fn set_default(
+        self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+    ) -> Result<bool, CommandError> {
+        let key = key.as_ref();
+        let value = value.as_ref();
+        let written = self.0.command_node(|node, now| node.set_default(now, key, value));
+        written.inspect_err(|&error| self.log_limit(error, Scope::Shared, key, value))
+    }
+
     /// Sets a shared key from a backup, with its remaining TTL.
     ///
     /// Unlike [`set`](Self::set), this may use the 12.5% headroom for replicated keys, so the keys of any cluster fit
@@ -342,7 +362,9 @@ impl Keys<'_> {
     /// and the [comparison of the readiness methods](crate::Gossip#readiness-and-convergence).
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.shared.view(|state| state.node.keys().is_settled() && !state.is_joining_or_stopped())
+        self.0
+            .shared
+            .view(|state| state.node.keys().is_settled() && !state.is_resolving_or_stopped())
     }
 
     /// Returns `true` if this node has received the cluster's keys and is keeping up with changes.
@@ -356,7 +378,7 @@ impl Keys<'_> {
     pub fn is_caught_up(self) -> bool {
         self.0
             .shared
-            .view(|state| state.node.keys().is_caught_up() && !state.is_joining_or_stopped())
+            .view(|state| state.node.keys().is_caught_up() && !state.is_resolving_or_stopped())
     }
 
     /// Waits until this node's earlier writes are safe: in its [keys file](crate::Builder::keys_file), if it has one,
@@ -367,9 +389,9 @@ impl Keys<'_> {
     /// regardless of ongoing writes. Once one peer has confirmed, peers that are unreachable or have a full store are
     /// skipped after a few seconds. It resolves to `false` if the node stops first.
     ///
-    /// It needs no peer if every other member has left or been forgotten (by [`forget`](crate::Gossip::forget), or
-    /// after `members.retention`), and no other seed is configured. Otherwise it waits for one. The members in a
-    /// [snapshot](crate::Builder::snapshot) count as seeds until the node has met a peer. It also waits while the disk
+    /// It waits until the node is [ready](crate::Gossip::ready). It then needs no peer if the node has never had one,
+    /// or if every other member has left or been forgotten (by [`forget`](crate::Gossip::forget), or after
+    /// `members.retention`) and no other seed is configured. Otherwise it waits for one. It also waits while the disk
     /// is full, and while this node has to reject a peer's key because of its own limits. So use a timeout.
     #[doc(alias = "converged")]
     pub fn settled(self) -> Pending<bool> {
@@ -379,19 +401,19 @@ impl Keys<'_> {
             let is_saved = |flush| state.keys_writer.as_ref().is_some_and(|it| it.is_saved(flush));
             flush.is_none_or(is_saved)
                 && state.has_passed(barrier)
-                && !state.is_joining_or_stopped()
+                && !state.is_resolving_or_stopped()
         })
     }
 
     /// Waits until one peer has all changes of shared keys so far, or until the node stops, which gives `false`.
     ///
-    /// Unlike [`settled`](Self::settled), this waits for no further peer, no disk and, once this node has joined, no
+    /// Unlike [`settled`](Self::settled), this waits for no further peer, no disk and, once this node is ready, no
     /// peer's keys. It needs no peer in the same cases. Otherwise it waits for one, so use a timeout.
     pub fn replicated(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.push_barrier(now));
         self.0
             .shared
-            .until(move |state| state.has_passed(barrier) && !state.is_joining_or_stopped())
+            .until(move |state| state.has_passed(barrier) && !state.is_resolving_or_stopped())
     }
 
     /// Waits until the [keys file](crate::Builder::keys_file) has all changes of shared keys so far, and is synced.
@@ -415,10 +437,18 @@ impl Keys<'_> {
 
     /// Watches all node-owned and shared keys that start with `prefix`.
     ///
-    /// The [`KeyWatch`] yields the existing keys, then [`KeyChange::Ready`], then changes.
+    /// The [`KeyWatch`] yields the existing keys, then [`KeyChange::Ready`] once the node is
+    /// [ready](crate::Readiness), then changes.
     #[must_use = "a watch does nothing unless you wait on it"]
     pub fn watch(self, prefix: impl AsRef<[u8]>) -> KeyWatch {
-        KeyWatch::new(self.0, prefix.as_ref())
+        KeyWatch::new(self.0, prefix.as_ref(), false)
+    }
+
+    /// Like [`watch`](Self::watch), but yields [`KeyChange::Ready`] after the keys that this node has now, even if it
+    /// is not ready.
+    #[must_use = "a watch does nothing unless you wait on it"]
+    pub fn watch_stale(self, prefix: impl AsRef<[u8]>) -> KeyWatch {
+        KeyWatch::new(self.0, prefix.as_ref(), true)
     }
 
     /// Returns the most recent error from loading or writing the [keys file](crate::Builder::keys_file).

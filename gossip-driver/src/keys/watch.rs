@@ -8,7 +8,7 @@ use crate::wait::{Queue, Reader, reader_methods};
 
 /// A subscription to the keys with a given prefix, returned by [`Keys::watch`](crate::Keys::watch).
 ///
-/// It yields the existing keys, then [`KeyChange::Ready`], then changes.
+/// It yields the existing keys, then [`KeyChange::Ready`] once the node is ready, then changes.
 ///
 /// A watch never lags, because it records only which keys have changed and reads each value when you receive it. The
 /// latest value always arrives, but intermediate values may be skipped and a value may be repeated. Within one
@@ -24,9 +24,9 @@ pub struct KeyWatch(Reader<Watcher, Engine>);
 reader_methods! { KeyWatch, KeyChange, "change", "the node has stopped" }
 
 impl KeyWatch {
-    pub(crate) fn new(engine: &Arc<Engine>, prefix: &[u8]) -> Self {
+    pub(crate) fn new(engine: &Arc<Engine>, prefix: &[u8], allows_stale: bool) -> Self {
         let State { node, key_watchers, .. } = &mut *engine.shared.lock();
-        let number = key_watchers.subscribe(node, prefix.to_vec());
+        let number = key_watchers.subscribe(node, prefix.to_vec(), allows_stale);
         Self(Reader::new(engine, Watcher(number), &engine.shared.published))
     }
 }

@@ -60,8 +60,9 @@ use crate::{
 /// | [`Keys::is_caught_up`] | No | The node has the cluster's keys, and keeps up. | During a rolling restart |
 /// | [`Keys::is_settled`] | No | The same, and a peer has this node's last write. | In a status display |
 ///
-/// Only `ready` and `is_ready` require a node with seeds to find a peer. A node that reaches none of its seeds counts
-/// as converged once its join has timed out. [`why_not_ready`](Self::why_not_ready) returns what the node waits for.
+/// All but `settled` and `is_settled` need [readiness](crate::Readiness). The member list of a node that reaches none
+/// of its seeds counts as converged once its join has timed out. [`why_not_ready`](Self::why_not_ready) returns what
+/// the node waits for.
 #[derive(Clone)]
 #[must_use = "the node stops when its last handle is dropped"]
 pub struct Gossip(Arc<StopOnDrop>);
@@ -199,7 +200,7 @@ impl Gossip {
     ///
     /// Names are resolved only once. The node keeps retrying the last 64 addresses that did not respond, but it does
     /// not follow DNS changes. For that, use [`Builder::seeds`](crate::Builder::seeds) or
-    /// [`set_seeds`](Self::set_seeds).
+    /// [`set_seeds`](Self::set_seeds). A seed that fails keeps the node from [founding](Self::ready) a cluster.
     ///
     /// # Cancel safety
     ///
@@ -208,7 +209,16 @@ impl Gossip {
         &self,
         seeds: impl IntoIterator<Item = S>,
     ) -> Pending<Vec<SeedOutcome>> {
-        self.engine().join(seeds.into_iter().map(|seed| seed.to_string()).collect())
+        self.engine().join(seeds.into_iter().map(|seed| seed.to_string()).collect(), false)
+    }
+
+    /// Like [`join`](Self::join), but forgets the seeds that fail, so that a typo cannot keep the node from being
+    /// ready.
+    pub fn join_once<S: ToString>(
+        &self,
+        seeds: impl IntoIterator<Item = S>,
+    ) -> Pending<Vec<SeedOutcome>> {
+        self.engine().join(seeds.into_iter().map(|seed| seed.to_string()).collect(), true)
     }
 
     /// Replaces the seeds set by [`Builder::seeds`](crate::Builder::seeds).
@@ -231,7 +241,7 @@ impl Gossip {
     ///
     /// **A node that reaches none of its seeds also counts as converged** once
     /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout) has passed, although it keeps retrying them.
-    /// At startup you usually want [`ready`](Self::ready), which requires a peer and also waits for the keys.
+    /// At startup you usually want [`ready`](Self::ready), which waits for the seeds and the keys.
     ///
     /// # Examples
     ///
@@ -771,11 +781,13 @@ impl Gossip {
     /// For up to [`Config::leave_timeout`](gossip_core::Config::leave_timeout) (5 s by default), the node waits until:
     ///
     /// - its calls and reliable sends have finished, including the calls it is handling;
-    /// - a remaining member has its shared keys, and all live members have its topic messages;
+    /// - a remaining member has its shared keys, for which a node with writes finishes its join, and all live members
+    ///   have its topic messages;
     /// - enough members know that it is leaving.
     ///
     /// Calls, sends, keys and messages get at most 92% of the timeout, which restarts while a buffered burst of
-    /// messages drains. Abandoned messages cause [`Warning::MessagesUnsent`]. The result resolves once the sockets are
+    /// messages drains. Abandoned messages cause [`Warning::MessagesUnsent`], and abandoned keys
+    /// [`KeyEvent::NotHandedOver`](gossip_core::KeyEvent::NotHandedOver). The result resolves once the sockets are
     /// closed and the files are written.
     ///
     /// # Cancel safety

@@ -12,11 +12,12 @@ use parking_lot::Mutex;
 
 use crate::clock::Clock;
 use crate::connections::budget::IdleBudget;
-use crate::engine::State;
 use crate::engine::driven::{Driven, DriverGuard};
+use crate::engine::{LastRun, State};
 use crate::entropy::Randomness;
 use crate::error::{AddressError, PlaintextCause, TransportError};
 use crate::files::keys_writer::KeysWriter;
+use crate::files::snapshot::Standing;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::files::{KeysFile, Snapshot};
 use crate::node::options::UdpMode;
@@ -232,7 +233,7 @@ impl Options {
         mode: UdpMode,
         addresses: Addresses,
     ) -> Result<(Gossip, DriverGuard), Error> {
-        let Addresses { advertise, seeds, .. } = addresses;
+        let Addresses { bind, advertise, seeds } = addresses;
         let meta = self.meta_with_name()?;
         let (mut local_address, address) =
             self.local_address(local_addr, advertise.as_deref(), &seeds);
@@ -287,7 +288,8 @@ impl Options {
             leases.take_seat(&mut node, now, Seat::new(ordinal, count)?)?;
         }
         trace::started(&node, local_addr, &self.cluster, &seeds);
-        let restored =
+        let had_snapshot = before.is_some();
+        let mut restored =
             Snapshot { id, epoch, ..before.unwrap_or(Snapshot::new(id, epoch, Vec::new())) };
         // The next start will pick a greater epoch even if the file is stale, unless the epoch came from the file.
         let may_reuse_epoch = self.epoch != Some(epoch)
@@ -296,6 +298,18 @@ impl Options {
         let keys_file = self.keys_file.map(|path| KeysFile::new(path, &*self.cluster));
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
+        if !had_snapshot {
+            // Such a node cannot know whether it has had peers.
+            restored.standing = Standing::Unready;
+        }
+        restored.review_standing(keys_writer.as_ref().map(|it| it.restored).unwrap_or_default());
+        let last_run = LastRun { standing: restored.standing, was_last: restored.was_last };
+        // No other node can have a random port as its seed, so no cluster will call.
+        let is_bootstrapped = bind[0].port() == 0
+            && seeds.is_empty()
+            && !self.discovers
+            && restored.members.is_empty()
+            && restored.standing != Standing::LacksKeys;
         let snapshot_writer = self
             .snapshot
             .map(|path| {
@@ -313,6 +327,7 @@ impl Options {
         if self.discovers && self.is_bound {
             engine.discover(self.cluster).map_err(Error::System)?;
         }
+        engine.start(&last_run, is_bootstrapped);
         Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
     }
 }

@@ -1,4 +1,4 @@
-//! Waiting until a node has joined and converged.
+//! Waiting until a node has joined or founded its cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,32 +9,22 @@ use crate::{Gossip, Pending};
 
 /// **Readiness**: waiting for the join, the member list and the keys in one call.
 impl Gossip {
-    /// Waits until the node has joined the cluster and its member list and keys have converged.
+    /// Waits until the node has joined the cluster, and has its members and keys.
     ///
     /// A node that has just started knows only itself, so call this before acting on the *absence* of a member or key.
     /// On success the node has the keys that three peers (or all peers in a smaller cluster) had at the time of the
-    /// call, and those peers have this node's earlier writes. Ongoing writes do not delay it.
+    /// call, and those peers have this node's earlier writes. Ongoing changes do not delay it, and neither do silent
+    /// seeds once a ready member has responded.
     ///
-    /// A node needs a live peer to become ready if it has seeds, has called [`join`](Self::join), or has members in its
-    /// snapshot that it [did not see leave](crate::files::Snapshot::was_last). Otherwise a node with no peers is ready
-    /// immediately, or after the first searches if it [discovers](crate::Builder#method.discover) its seeds.
+    /// If no member is ready, the nodes found a cluster 5 s after the last of their seeds has responded (half of
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout)). **No timeout overrides a silent seed**,
+    /// because a node cannot tell a first start from a partition. It waits until the seed responds, or until you call
+    /// [`bootstrap`](Self::bootstrap). A node without seeds on port 0 is ready at once, since no cluster can be looking
+    /// for it. [`Readiness`](crate::Readiness) has all rules, including those for a restart with files.
     ///
-    /// A node that has been ready in a cluster is also ready immediately once all its peers have departed or are
-    /// presumed dead, unless a `join` is in progress. No peer has confirmed its writes in that case. An
-    /// [isolated](gossip_core::Node::is_isolated) node that still lists live peers waits for them.
-    ///
-    /// **If all nodes share a seed list, the first node to start times out** with [`NotReady::NoMember`], because it
-    /// cannot tell that situation from a partition. It keeps running and retrying its seeds, so ignore this error if
-    /// your application can run alone.
-    ///
-    /// If only some seeds are down, the node waits for them until
-    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). Choose a longer `timeout` than that. It does
-    /// not wait for the members in its snapshot once an established member has admitted it.
-    ///
-    /// Only an established member, which has the cluster's keys, can confirm them. If the seed has not reached one yet,
-    /// the node waits for at most `JoinConfig::timeout`, because the seed's own seeds may never return. Nodes that
-    /// list each other as seeds form a cluster without this delay. Once an established member is known, the node waits
-    /// for its keys or those of another, even if it dies, until it is [forgotten](Self::forget).
+    /// A ready node without a live peer succeeds immediately, unless a [`join`](Self::join) is in progress. No peer has
+    /// confirmed its writes in that case. An [isolated](gossip_core::Node::is_isolated) node that still lists live
+    /// peers waits for them.
     ///
     /// A [voter](crate::Builder::seat) with other seeds also waits until it votes, a lease duration after its start, so
     /// that a rolling restart keeps the quorum. If only that is missing at the timeout, it logs a warning and is ready
@@ -43,7 +33,7 @@ impl Gossip {
     /// # Errors
     ///
     /// After `timeout`, resolves to a [`NotReady`] that names the unfinished step. Resolves to [`NotReady::Stopped`] as
-    /// soon as the node leaves or stops.
+    /// soon as the node leaves or stops. After a timeout, the node keeps trying.
     ///
     /// # Examples
     ///
@@ -57,13 +47,13 @@ impl Gossip {
     /// ```
     pub fn ready(&self, timeout: Duration) -> Pending<Result<(), NotReady>> {
         let shared = &self.engine().shared;
-        let ticket = shared.command(|state, now| state.readiness.begin(now + timeout));
+        let ticket = shared.command(|state, now| state.waiters.begin(now + timeout));
         let waiting = Arc::clone(shared);
         let abandoned = Arc::clone(shared);
         Pending::with_cleanup(
             &shared.changed,
-            move || waiting.lock().readiness.take(ticket),
-            move || abandoned.lock().readiness.forget(ticket),
+            move || waiting.lock().waiters.take(ticket),
+            move || abandoned.lock().waiters.forget(ticket),
         )
     }
 
@@ -72,11 +62,20 @@ impl Gossip {
     ///
     /// Use this for a readiness probe. You do not need to call [`ready`](Self::ready) first. Unlike
     /// [`is_settled`](Self::is_settled), it stays `true` while members and keys change, and when the node is isolated
-    /// or loses its last peer. It becomes `false` when the node leaves or stops, and while a node that has never
-    /// had a peer waits for a new seed.
+    /// or loses its last peer. It becomes `false` when the node leaves or stops, and when a node that has had neither
+    /// a seed nor a peer gets a seed.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.engine().shared.view(|state| state.readiness.is_ready())
+        self.engine().shared.view(State::is_ready)
+    }
+
+    /// Makes the node ready without its silent seeds, and without the founding delay.
+    ///
+    /// The node first fetches the keys of its live peers, and other waiting nodes then join it. If a silent seed does
+    /// lead to a cluster, the two merge later, and what was written here overrides that cluster's values. So call this
+    /// in a test or on an operator's command, but never at every start.
+    pub fn bootstrap(&self) {
+        self.engine().shared.command(|state, now| state.node.bootstrap(now));
     }
 
     /// Returns what the node waits for, or `None` if it [is ready](Self::is_ready).

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
-use gossip_core::{KeyEvent, NodeId, Status, Value};
+use gossip_core::{KeyEvent, NodeId, Readiness, Status, Value};
 
 use crate::Node;
 
@@ -50,7 +50,7 @@ impl From<Value<'_>> for KeyValue {
 pub enum KeyChange {
     /// A key was set, or already existed when the watch was created.
     Set(KeyValue),
-    /// All keys that existed when the watch was created have been yielded. This is yielded once.
+    /// The node is [ready](crate::Readiness), and all keys that existed so far have been yielded. This is yielded once.
     Ready,
     /// A key that this watch has reported was removed or has expired.
     Removed {
@@ -101,13 +101,16 @@ struct Watcher {
     next: u64,
     /// The first ticket after the initial keys, until [`KeyChange::Ready`] is yielded.
     ready: Option<u64>,
+    /// Whether the initial keys go on until the node is ready.
+    awaits_readiness: bool,
 }
 
 impl Watcher {
-    fn new(node: &Node, prefix: Vec<u8>) -> Self {
-        let mut watcher = Self { prefix, ..Self::default() };
+    fn new(node: &Node, prefix: Vec<u8>, allows_stale: bool) -> Self {
+        let awaits_readiness = !allows_stale && node.readiness() != Readiness::Ready;
+        let mut watcher = Self { prefix, awaits_readiness, ..Self::default() };
         watcher.mark_present(node);
-        watcher.ready = Some(watcher.next);
+        watcher.ready = (!awaits_readiness).then_some(watcher.next);
         watcher
     }
 
@@ -156,6 +159,10 @@ impl Watcher {
 
     /// Takes the next change, with the key's current value.
     fn pop(&mut self, node: &Node) -> Option<KeyChange> {
+        if self.awaits_readiness && node.readiness() == Readiness::Ready {
+            self.awaits_readiness = false;
+            self.ready = Some(self.next);
+        }
         loop {
             let next = self.dirty.first_key_value().map_or(self.next, |(&ticket, _)| ticket);
             if self.ready.take_if(|ready| *ready <= next).is_some() {
@@ -191,10 +198,10 @@ pub(crate) struct KeyWatchers {
 }
 
 impl KeyWatchers {
-    pub(crate) fn subscribe(&mut self, node: &Node, prefix: Vec<u8>) -> u64 {
+    pub(crate) fn subscribe(&mut self, node: &Node, prefix: Vec<u8>, allows_stale: bool) -> u64 {
         let number = self.next;
         self.next += 1;
-        self.watchers.insert(number, Watcher::new(node, prefix));
+        self.watchers.insert(number, Watcher::new(node, prefix, allows_stale));
         number
     }
 
@@ -255,7 +262,7 @@ mod tests {
             }
             while node.poll_event().is_some() {}
             let mut watchers = KeyWatchers::default();
-            let number = watchers.subscribe(&node, b"a/".to_vec());
+            let number = watchers.subscribe(&node, b"a/".to_vec(), true);
             Self { node, watchers, number }
         }
 

@@ -17,6 +17,23 @@ pub(crate) fn check_family(bound: SocketAddr, addresses: &[SocketAddr]) -> Resul
     Err(SeedError::AddressFamily { bound })
 }
 
+/// Returns whether all addresses of one IP family are a node's own. A name such as `localhost` lists the same host in
+/// both families, and the node may listen in only one.
+pub(crate) fn is_one_node(seed: &[SocketAddr], is_own: impl Fn(&SocketAddr) -> bool) -> bool {
+    seed.iter().find(|address| is_own(address)).is_some_and(|own| {
+        seed.iter().filter(|address| address.is_ipv4() == own.is_ipv4()).all(&is_own)
+    })
+}
+
+/// Returns a seed's addresses in the other IP family than the first that is not `silent`. They lead to the same hosts,
+/// or to none.
+pub(crate) fn unused_family(seed: &[SocketAddr], silent: &[SocketAddr]) -> Vec<SocketAddr> {
+    let Some(used) = seed.iter().find(|address| !silent.contains(address)) else {
+        return Vec::new();
+    };
+    seed.iter().copied().filter(|address| address.is_ipv4() != used.is_ipv4()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

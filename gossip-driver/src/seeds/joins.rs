@@ -1,6 +1,6 @@
 //! Joins in progress, with one outcome per seed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::io;
 use std::net::SocketAddr;
@@ -9,9 +9,9 @@ use std::time::Duration;
 use gossip_core::events::{JoinError, JoinId};
 use gossip_core::{Instant, NodeId};
 
-use super::own::OwnSeeds;
-use crate::Report;
 use crate::error::SeedError;
+use crate::resolver::parse_seed;
+use crate::{Node, Report};
 
 /// The outcome of joining through one seed, returned by [`Gossip::join`](crate::Gossip::join).
 #[derive(Debug)]
@@ -39,6 +39,8 @@ impl Display for SeedOutcome {
 pub(crate) struct SeedSlot {
     pub(crate) ticket: u64,
     pub(crate) index: usize,
+    /// Whether to forget the seed if it fails.
+    pub(crate) is_once: bool,
 }
 
 /// The progress of one seed. It is done once nothing is pending.
@@ -82,22 +84,39 @@ pub(crate) struct Joins {
     next: u64,
     /// Time for the resolution of names. The core has the same timeout for the seeds.
     timeout: Duration,
-    pub(crate) own_seeds: OwnSeeds,
+    /// This node's id.
+    pub(crate) own: NodeId,
+    /// The core's joins in progress, each with whether to forget the seeds that fail. They outlast a dropped ticket.
+    asked: Vec<(JoinId, bool)>,
+    /// The seeds that have not resolved, although this node's readiness depends on them.
+    unresolved: BTreeSet<String>,
 }
 
 impl Joins {
     pub(crate) fn new(own: NodeId, timeout: Duration) -> Self {
-        Self { in_progress: BTreeMap::new(), next: 0, timeout, own_seeds: OwnSeeds::new(own) }
+        Self {
+            in_progress: BTreeMap::new(),
+            next: 0,
+            timeout,
+            own,
+            asked: Vec::new(),
+            unresolved: BTreeSet::new(),
+        }
     }
 
     /// Begins a join through `seeds`. Returns its ticket.
-    pub(crate) fn begin(&mut self, now: Instant, seeds: impl IntoIterator<Item = String>) -> u64 {
+    pub(crate) fn begin(
+        &mut self,
+        now: Instant,
+        seeds: impl IntoIterator<Item = String>,
+        is_once: bool,
+    ) -> u64 {
         let ticket = self.next;
         self.next += 1;
         let resolving = Some(now + self.timeout);
         let progress = || Progress { resolving, asked: Vec::new(), result: None };
         let seeds: Vec<_> = seeds.into_iter().map(|seed| (seed, progress())).collect();
-        self.own_seeds.on_join(seeds.len());
+        self.unresolved.extend(seeds.iter().filter(|_| !is_once).map(|(seed, _)| seed.clone()));
         self.in_progress.insert(ticket, seeds);
         ticket
     }
@@ -109,7 +128,7 @@ impl Joins {
 
     /// Records that the core has started join `id` through some of a seed's addresses.
     pub(crate) fn asked(&mut self, now: Instant, slot: SeedSlot, id: JoinId) {
-        self.own_seeds.on_asked(id);
+        self.asked.push((id, slot.is_once));
         // The core answers within the timeout. Twice that covers an answer lost to a full queue.
         let deadline = now + 2 * self.timeout;
         if let Some(progress) = self.resolving(slot) {
@@ -118,8 +137,9 @@ impl Joins {
     }
 
     /// Records that all addresses of a seed have been asked.
-    pub(crate) fn resolved(&mut self, slot: SeedSlot) {
-        self.own_seeds.on_resolved();
+    pub(crate) fn resolved(&mut self, slot: SeedSlot, seed: &str) {
+        // The caller may have left out the default port.
+        self.unresolved.retain(|other| parse_seed(other).ok().as_deref() != Some(seed));
         if let Some(progress) = self.resolving(slot) {
             progress.resolving = None;
         }
@@ -133,13 +153,20 @@ impl Joins {
     }
 
     /// Records the outcomes of the core's join `id`. A seed succeeds as soon as another node responds at any of its
-    /// addresses.
+    /// addresses. Returns the addresses to forget.
     pub(crate) fn finished(
         &mut self,
         id: JoinId,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
-    ) {
-        self.own_seeds.on_finished(id, outcomes);
+    ) -> Vec<SocketAddr> {
+        self.record(id, outcomes);
+        let is_once = self.asked.contains(&(id, true));
+        self.asked.retain(|(asked, _)| *asked != id);
+        let failed = outcomes.iter().filter(|(_, result)| is_once && result.is_err());
+        failed.map(|(seed, _)| *seed).collect()
+    }
+
+    fn record(&mut self, id: JoinId, outcomes: &[(SocketAddr, Result<NodeId, JoinError>)]) {
         let mut seeds = self.in_progress.values_mut().flatten().map(|(_, progress)| progress);
         let Some(progress) = seeds.find(|seed| seed.asked.iter().any(|(asked, _)| *asked == id))
         else {
@@ -148,7 +175,7 @@ impl Joins {
         progress.asked.retain(|(asked, _)| *asked != id);
         for &(_, result) in outcomes {
             match result {
-                Ok(other) if other != self.own_seeds.id => return progress.end(Ok(other)),
+                Ok(other) if other != self.own => return progress.end(Ok(other)),
                 result => progress.record(result.map_err(SeedError::from)),
             }
         }
@@ -157,6 +184,30 @@ impl Joins {
     /// Returns whether a name is being resolved.
     pub(crate) fn is_resolving(&self) -> bool {
         self.in_progress.values().flatten().any(|(_, progress)| progress.resolving.is_some())
+    }
+
+    /// Returns whether a name is being resolved, or a seed may still respond.
+    pub(crate) fn is_pending(&self, node: &Node) -> bool {
+        // The end of a join can be lost to a full event queue.
+        self.is_resolving() || (!self.asked.is_empty() && node.has_pending_join())
+    }
+
+    pub(crate) fn has_begun(&self) -> bool {
+        self.next > 0
+    }
+
+    /// Iterates over the seeds that are being resolved, or have failed to.
+    pub(crate) fn unresolved(&self) -> impl Iterator<Item = &str> {
+        let seeds = self.in_progress.values().flatten();
+        let resolving = seeds.filter(|(seed, progress)| {
+            progress.resolving.is_some() && !self.unresolved.contains(seed)
+        });
+        resolving.map(|(seed, _)| seed).chain(&self.unresolved).map(String::as_str)
+    }
+
+    /// Forgets the seeds that have not resolved, because the node is ready.
+    pub(crate) fn forget_unresolved(&mut self) {
+        self.unresolved.clear();
     }
 
     /// Returns when to call [`expire`](Self::expire).
@@ -210,14 +261,17 @@ mod tests {
     use gossip_core::{Config, Epoch, Local};
 
     use super::*;
-    use crate::Node;
 
     const TIMEOUT: Duration = Duration::from_secs(3);
 
     fn joins(seeds: &[&str]) -> (Joins, u64) {
         let mut joins = Joins::new(NodeId::from_u128(1), TIMEOUT);
-        let ticket = joins.begin(Instant::ORIGIN, seeds.iter().map(ToString::to_string));
+        let ticket = joins.begin(Instant::ORIGIN, seeds.iter().map(ToString::to_string), false);
         (joins, ticket)
+    }
+
+    fn slot(ticket: u64, index: usize) -> SeedSlot {
+        SeedSlot { ticket, index, is_once: false }
     }
 
     fn unresolved(reason: &str) -> SeedError {
@@ -244,9 +298,9 @@ mod tests {
     #[test]
     fn outcomes_are_returned_together_in_order() {
         let (mut joins, ticket) = joins(&["a:1", "b:1"]);
-        joins.failed(SeedSlot { ticket, index: 1 }, unresolved("no such name"));
+        joins.failed(slot(ticket, 1), unresolved("no such name"));
         assert!(joins.take(ticket).is_none(), "a is still missing");
-        joins.failed(SeedSlot { ticket, index: 0 }, unresolved("nor this"));
+        joins.failed(slot(ticket, 0), unresolved("nor this"));
         assert_eq!(
             results(&mut joins, ticket),
             [
@@ -266,7 +320,7 @@ mod tests {
         joins.expire(Instant::from_micros(3_000_000));
         assert_eq!(joins.deadline(), None);
         // The caller no longer waits for the name, which now fails to resolve.
-        joins.failed(SeedSlot { ticket, index: 0 }, unresolved("late"));
+        joins.failed(slot(ticket, 0), unresolved("late"));
         assert_eq!(
             results(&mut joins, ticket),
             ["a:1: cannot resolve the name: the lookup timed out"]
@@ -275,8 +329,8 @@ mod tests {
 
     /// Begins a join through a service, and finishes one join of the core for each of these results.
     fn service(parts: &[Result<u128, JoinError>]) -> (Joins, SeedSlot) {
-        let (mut joins, ticket) = joins(&["_a._b"]);
-        let (slot, address) = (SeedSlot { ticket, index: 0 }, ([10, 0, 0, 1], 1).into());
+        let (mut joins, ticket) = joins(&["_a._tcp.b"]);
+        let (slot, address) = (slot(ticket, 0), ([10, 0, 0, 1], 1).into());
         let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
         let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
         for result in parts {
@@ -301,15 +355,15 @@ mod tests {
         let (mut joins, slot) = service(&[Err(NoAnswer), Err(Refused), Err(NoAnswer)]);
         assert!(joins.take(slot.ticket).is_none(), "another host may resolve");
         joins.expire(Instant::ORIGIN + TIMEOUT);
-        assert_eq!(results(&mut joins, slot.ticket), ["_a._b: the seed refused the join"]);
+        assert_eq!(results(&mut joins, slot.ticket), ["_a._tcp.b: the seed refused the join"]);
     }
 
     #[test]
-    fn service_is_this_node_alone_only_after_its_last_host() {
+    fn service_is_unresolved_until_its_last_host() {
         let (mut joins, slot) = service(&[Ok(1)]);
-        assert!(joins.own_seeds.has_joined_others());
-        joins.resolved(slot);
-        assert!(!joins.own_seeds.has_joined_others());
+        assert!(joins.unresolved().eq(["_a._tcp.b"]));
+        joins.resolved(slot, &parse_seed("_a._tcp.b").unwrap());
+        assert_eq!(joins.unresolved().count(), 0);
         assert!(joins.take(slot.ticket).unwrap()[0].result.is_ok());
     }
 
@@ -324,7 +378,7 @@ mod tests {
     fn cancelled_join_leaves_no_entry() {
         let (mut joins, ticket) = joins(&["a:1"]);
         joins.forget(ticket);
-        joins.failed(SeedSlot { ticket, index: 0 }, unresolved("late"));
+        joins.failed(slot(ticket, 0), unresolved("late"));
         assert_eq!((joins.deadline(), joins.in_progress.len()), (None, 0));
     }
 }

@@ -1,14 +1,13 @@
 //! Seeds: the addresses through which a node joins its cluster.
 //!
 //! See [`Builder::seeds`](crate::Builder::seeds) and [`Gossip::join`](crate::Gossip::join). The members in a snapshot
-//! also act as seeds after a restart, but only as hints: an unresponsive one does not delay a node that has joined.
+//! also act as seeds after a restart, but [only for a while](gossip_core::Readiness).
 
 mod discovery;
 pub(crate) mod family;
 pub(crate) mod joins;
 #[cfg(feature = "mdns")]
 pub(crate) mod mdns;
-mod own;
 pub(crate) mod probes;
 #[cfg(test)]
 mod tests;
@@ -19,8 +18,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::{Address, Config, Instant};
+use gossip_core::{Address, Config, Instant, Readiness};
 
+use self::family::unused_family;
 use crate::Node;
 use crate::resolver::parse_literal;
 
@@ -47,6 +47,14 @@ pub(crate) struct Seeds {
     /// When to look for names to resolve; `None` without names.
     deadline: Option<Instant>,
     pub(crate) discovery: discovery::Discovery,
+    /// The seeds that the core has got last.
+    given: Vec<SocketAddr>,
+    /// The addresses of each name through which the application has joined, until the node is ready.
+    joined: Vec<Vec<SocketAddr>>,
+    /// The addresses that readiness must not wait for, because their seed has responded in the other IP family.
+    unused: Vec<SocketAddr>,
+    /// The core's count of [calls](gossip_core::Node::seed_calls) when the names were last made due.
+    calls: u32,
 }
 
 struct Seed {
@@ -136,20 +144,87 @@ impl Seeds {
         &self.restored
     }
 
-    /// Iterates over the members from the snapshot and the discovered seeds that are no configured seeds.
-    pub(crate) fn hints(&self) -> impl Iterator<Item = SocketAddr> {
-        let is_hint =
-            |address: &SocketAddr| !self.address_lists().any(|seed| seed.contains(address));
-        self.restored.iter().chain(&self.discovery.found).copied().filter(is_hint)
+    /// Iterates over the addresses of each name that has any.
+    pub(crate) fn resolved_names(&self) -> impl Iterator<Item = &[SocketAddr]> {
+        let names = self.seeds.iter().filter(|seed| parse_literal(&seed.name).is_none());
+        names.map(|seed| seed.addresses.as_slice()).filter(|addresses| !addresses.is_empty())
     }
 
-    /// Iterates over the names that still wait for their first addresses, and `with_failed` over all that have none.
-    pub(crate) fn unresolved(&self, with_failed: bool) -> impl Iterator<Item = &str> {
-        let is_awaited = move |seed: &&Seed| {
-            seed.joining_until.is_some() || (with_failed && seed.addresses.is_empty())
+    /// Iterates over the members from the snapshot that are neither configured nor discovered seeds.
+    pub(crate) fn hints(&self) -> impl Iterator<Item = SocketAddr> {
+        let seeds = || self.address_lists().flatten().chain(&self.discovery.found);
+        self.restored.iter().copied().filter(move |address| !seeds().any(|seed| seed == address))
+    }
+
+    /// Returns whether the node discovers all its seeds. It is then one of them, as others discover it.
+    fn only_discovers(&self) -> bool {
+        self.discovery.thread.is_some() && self.seeds.is_empty()
+    }
+
+    /// Returns whether the core has an address of this node as a seed, which has changed since.
+    pub(crate) fn has_old_address(&self, own: &SocketAddr) -> bool {
+        self.only_discovers() && !self.given.contains(own)
+    }
+
+    /// Returns the seeds for the core, and those that it must forget.
+    pub(crate) fn take_for_core(&mut self, own: SocketAddr) -> (Vec<SocketAddr>, Vec<SocketAddr>) {
+        let own = self.only_discovers().then_some(own);
+        let all = self.addresses().chain(self.discovery.found.iter().copied()).chain(own);
+        let mut known: HashSet<_> = self.unused.iter().copied().collect();
+        let seeds = Vec::from_iter(all.filter(|seed| known.insert(*seed)));
+        let mut dropped = std::mem::replace(&mut self.given, seeds.clone());
+        dropped.retain(|seed| !known.contains(seed));
+        dropped.extend(&self.unused);
+        (seeds, dropped)
+    }
+
+    /// Records the addresses of a seed through which the application joins.
+    pub(crate) fn add_joined(&mut self, addresses: Vec<SocketAddr>) {
+        if !self.joined.contains(&addresses) {
+            self.joined.push(addresses);
+        }
+    }
+
+    /// Stops waiting for the other IP family of each name that has responded. Returns whether there is a new one.
+    pub(crate) fn drop_unused_families(&mut self, node: &Node) -> bool {
+        let silent = LazyCell::new(|| node.awaited_seeds());
+        let names = self.address_lists().chain(self.joined.iter().map(Vec::as_slice));
+        let is_open = |name: &&[SocketAddr]| {
+            name.iter().any(SocketAddr::is_ipv4)
+                && name.iter().any(SocketAddr::is_ipv6)
+                && !name.iter().any(|it| self.unused.contains(it))
         };
-        let names = self.seeds.iter().filter(is_awaited).map(|seed| &*seed.name);
-        names.chain(self.discovery.is_searching().then_some("mDNS"))
+        let unused =
+            Vec::from_iter(names.filter(is_open).flat_map(|name| unused_family(name, &silent)));
+        self.unused.extend(&unused);
+        !unused.is_empty()
+    }
+
+    /// Uses all addresses again, because the node is ready. Returns whether any were dropped.
+    pub(crate) fn restore_families(&mut self) -> bool {
+        self.joined.clear();
+        !std::mem::take(&mut self.unused).is_empty()
+    }
+
+    /// Iterates over the names that have no address.
+    pub(crate) fn unresolved(&self) -> impl Iterator<Item = &str> {
+        let names = self
+            .seeds
+            .iter()
+            .filter(|seed| seed.addresses.is_empty() || seed.joining_until.is_some());
+        names.map(|seed| &*seed.name)
+    }
+
+    /// Makes all names due if the core has called a seed since the last time. Returns whether there are any.
+    pub(crate) fn follow_calls(&mut self, now: Instant, calls: u32) -> bool {
+        if std::mem::replace(&mut self.calls, calls) == calls || self.deadline.is_none() {
+            return false;
+        }
+        self.deadline = Some(now);
+        for seed in &mut self.seeds {
+            seed.next = seed.next.map(|_| now);
+        }
+        true
     }
 
     /// Returns whether a name still waits for its first addresses. A name that does not resolve
@@ -180,8 +255,12 @@ impl Seeds {
     }
 
     /// Takes the names to resolve now. Those without another live member at their addresses are
-    /// resolved at each interval, and the others after [`REFRESH_INTERVALS`] intervals.
+    /// resolved at each interval, and the others after [`REFRESH_INTERVALS`] intervals. A node that has yet to find its
+    /// cluster resolves all names several times in each founding delay.
     pub(crate) fn take_names(&mut self, now: Instant, node: &Node) -> Vec<String> {
+        if node.readiness() != Readiness::Ready && !node.is_admitted() {
+            return self.take_due(now, node.config().join.timeout / 10, |_| false);
+        }
         let live = LazyCell::new(|| live_peers(node));
         self.take_due(now, node.config().join.reconnect_interval, |address| live.contains(address))
     }

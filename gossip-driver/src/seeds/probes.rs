@@ -26,10 +26,10 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// The interval from which a try no longer waits for the previous one, whose backend may be down.
 const HEDGE_INTERVAL: Duration = MIN_INTERVAL.saturating_mul(1 << 5);
 
-/// The interval after a second without a reply. A failure then ends the tries, unless a backend has ever replied.
+/// The longest interval while the node tries backends.
 const SLOW_INTERVAL: Duration = MIN_INTERVAL.saturating_mul(1 << 8);
 
-/// Number of replies after which a node assumes that a load balancer has no established backend.
+/// Number of replies after which a node assumes that a load balancer has no ready backend.
 const BACKEND_REPLIES: u8 = 8;
 
 /// Number of peers at which a node stops its periodic probes, so that their cost does not grow with the cluster.
@@ -47,8 +47,6 @@ pub(crate) struct SeedProbes {
     /// Number of replies from backends that readiness still waits for.
     awaited_replies: u8,
     balancers: Vec<SocketAddr>,
-    /// The load balancer at which an awaited try has failed.
-    failed: Option<SocketAddr>,
     /// The silent seeds that have responded to a probe since this node last gained a peer.
     pub(crate) reachable: BTreeSet<SocketAddr>,
     /// Time for which a seed may be silent before it is probed; `None` without requests.
@@ -103,6 +101,10 @@ impl SeedProbes {
         }
     }
 
+    pub(crate) fn forget_balancer(&mut self, seed: &SocketAddr) {
+        self.balancers.retain(|other| other != seed);
+    }
+
     pub(crate) fn is_balancer(&self, seed: &SocketAddr) -> bool {
         self.balancers.contains(seed)
     }
@@ -118,30 +120,16 @@ impl SeedProbes {
             self.awaited_replies -= 1;
             self.schedule(now, MIN_INTERVAL);
         } else {
-            self.end_tries(now, SLOW_INTERVAL);
+            self.pause_tries(now, SLOW_INTERVAL);
         }
     }
 
-    /// Handles a failed try, which does not count because that backend may be starting.
-    pub(crate) fn on_backend_failed(&mut self, now: Instant) {
-        self.failed = self.awaited_balancer().or(self.failed);
-        if self.awaited_replies == BACKEND_REPLIES && self.interval >= SLOW_INTERVAL {
-            self.end_tries(now, SLOW_INTERVAL);
-        }
+    /// Ends the tries, because the node is ready or has found a member that is.
+    pub(crate) fn end_tries(&mut self, now: Instant) {
+        self.pause_tries(now, MAX_INTERVAL);
     }
 
-    /// Takes the load balancer whose tries have ended, if a failed one may have hidden an established member.
-    pub(crate) fn take_failed(&mut self) -> Option<SocketAddr> {
-        self.failed.take_if(|_| self.awaited_replies == 0)
-    }
-
-    /// Ends the tries, because an established member has admitted this node.
-    pub(crate) fn on_admitted(&mut self, now: Instant) {
-        self.failed = None;
-        self.end_tries(now, MAX_INTERVAL);
-    }
-
-    fn end_tries(&mut self, now: Instant, pause: Duration) {
+    fn pause_tries(&mut self, now: Instant, pause: Duration) {
         if std::mem::take(&mut self.awaited_replies) > 0 {
             self.schedule(now + pause, pause);
         }
@@ -174,10 +162,6 @@ impl SeedProbes {
         let joins = self.waiting.extract_if(.., |(at, ..)| *at <= now);
         let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
-            if self.interval >= 4 * SLOW_INTERVAL {
-                // No backend has replied for eight seconds.
-                self.awaited_replies = 0;
-            }
             if self.interval == MAX_INTERVAL {
                 self.balancers.retain(|seed| configured.contains(seed));
                 seeds.extend(configured.iter().filter(|_| peers < ENOUGH_PEERS));
@@ -186,7 +170,8 @@ impl SeedProbes {
             if !is_busy && (self.awaited_replies > 0 || peers < ENOUGH_PEERS) {
                 seeds.splice(..0, self.balancers.iter().copied());
             }
-            self.schedule(now + self.interval, MAX_INTERVAL.min(2 * self.interval));
+            let max_interval = if self.awaited_replies > 0 { SLOW_INTERVAL } else { MAX_INTERVAL };
+            self.schedule(now + self.interval, max_interval.min(2 * self.interval));
         }
         let mut due = Vec::new();
         for seed in seeds.into_iter().filter(absent) {
@@ -307,48 +292,42 @@ mod tests {
         assert_eq!(seed_probes.deadline(), Some(now + SLOW_INTERVAL));
     }
 
-    #[test]
-    fn failed_tries_back_off_and_end_after_a_second() {
+    /// Returns when the first tries begin, in milliseconds. None gets a reply.
+    fn tries(count: usize, are_hanging: bool) -> Vec<u64> {
         let balancer = seeds(1..2);
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
-        let mut fail = || {
+        let mut tries = Vec::new();
+        while tries.len() < count {
             let now = seed_probes.deadline().unwrap();
-            assert_eq!(seed_probes.take_due(now, &balancer, 0, |_| true), balancer);
-            seed_probes.probe_finished();
-            seed_probes.on_backend_failed(now);
-            (now.as_micros() / 1_000, seed_probes.take_failed().is_some())
-        };
-        for millis in [0, 8, 24, 56, 120, 248, 504] {
-            assert_eq!(fail(), (millis, false));
+            if seed_probes.take_due(now, &balancer, 0, |_| true) == balancer {
+                tries.push(now.as_micros() / 1_000);
+                if !are_hanging {
+                    seed_probes.probe_finished();
+                }
+            }
         }
-        assert_eq!(fail(), (1_016, true));
-        assert_eq!([fail(), fail(), fail()], [(3_064, false), (5_112, false), (9_208, false)]);
+        assert_eq!(seed_probes.awaited_balancer(), Some(balancer[0]));
+        tries
     }
 
     #[test]
-    fn hanging_tries_are_hedged_and_end_after_eight_seconds_if_a_backend_has_replied() {
-        let balancer = seeds(1..2);
-        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
-        seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
-        seed_probes.on_backend(Instant::ORIGIN);
-        let mut tries = Vec::new();
-        while seed_probes.awaited_balancer().is_some() {
-            let now = seed_probes.deadline().unwrap();
-            seed_probes.on_backend_failed(now);
-            if seed_probes.take_due(now, &balancer, 0, |_| true) == balancer {
-                tries.push(now.as_micros() / 1_000);
-            }
-        }
-        assert_eq!(tries, [0, 248, 504, 1_016]);
-        assert_eq!(seed_probes.deadline().unwrap().as_micros() / 1_000, 8_184 + 8_192);
+    fn failed_tries_back_off_but_never_end() {
+        let tries = tries(100, false);
+        assert_eq!(tries[..10], [0, 8, 24, 56, 120, 248, 504, 1_016, 2_040, 4_088]);
+        assert_eq!(tries[99] - tries[98], 2_048);
+    }
+
+    #[test]
+    fn hanging_tries_are_hedged() {
+        assert_eq!(tries(4, true), [0, 248, 504, 1_016]);
     }
 
     #[test]
     fn admission_ends_the_tries() {
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         seed_probes.add_balancer(Instant::ORIGIN, seeds(1..2)[0], true);
-        seed_probes.on_admitted(Instant::ORIGIN);
+        seed_probes.end_tries(Instant::ORIGIN);
         assert_eq!(seed_probes.awaited_balancer(), None);
         assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + MAX_INTERVAL));
     }

@@ -8,8 +8,14 @@ fn address(text: &str) -> SocketAddr {
     text.parse().unwrap()
 }
 
-/// Returns a node at 10.0.0.1 that knows no other member.
+/// Returns a ready node at 10.0.0.1 that knows no other member.
 fn node() -> Node {
+    let mut node = unready_node();
+    node.bootstrap(Instant::ORIGIN);
+    node
+}
+
+fn unready_node() -> Node {
     let local = Local::new(NodeId::from_u128(1), Epoch::default(), address("10.0.0.1:1"));
     Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap()
 }
@@ -201,4 +207,22 @@ fn restored_members_serve_as_seeds_temporarily() {
     assert!(seeds.expire(end, false));
     assert_eq!(seeds.addresses().collect::<Vec<_>>(), [address("10.0.0.2:1")]);
     assert_eq!((seeds.deadline(), seeds.expire(end, false)), (None, false));
+}
+
+#[test]
+fn names_are_resolved_each_second_until_the_node_is_ready_and_then_at_each_call() {
+    let (mut seeds, mut ready) = (seeds(&["a:1"]), node());
+    meet(&mut ready, "10.0.0.2:2");
+    let mut lookups = |second, node: &Node, calls| {
+        let now = Instant::ORIGIN + Duration::from_secs(second);
+        seeds.follow_calls(now, calls);
+        let names = seeds.take_names(now, node);
+        found(&mut seeds, node, "a:1", &["10.0.0.2:2"]);
+        names.len()
+    };
+    assert_eq!([0, 1, 2].map(|second| lookups(second, &unready_node(), 0)), [1; 3]);
+    assert_eq!(
+        [(3, 0), (4, 1), (5, 1), (6, 2)].map(|(second, calls)| lookups(second, &ready, calls)),
+        [0, 1, 0, 1]
+    );
 }

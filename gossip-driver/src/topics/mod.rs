@@ -89,8 +89,9 @@ impl TopicHandle {
     ///
     /// Resolves to the message's sequence number once the node has accepted it for sending, which is usually immediate.
     /// It does not wait for receivers, so use a [query](crate::Gossip::query) if you need confirmation. An application
-    /// that publishes and exits should await [`ready`](crate::Gossip::ready) first and [`leave`](crate::Gossip::leave)
-    /// afterwards.
+    /// that publishes and exits should await [`leave`](crate::Gossip::leave). A node that is neither
+    /// [ready](crate::Gossip::ready) nor has a peer waits for one of the two, so use a timeout if all seeds may be
+    /// down.
     ///
     /// For backpressure, the call waits while too much data is unacknowledged or a large payload is being sent. After a
     /// burst has filled the send buffer, it waits until that is empty, which can take tens of seconds on a slow link. A

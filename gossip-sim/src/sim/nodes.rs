@@ -99,8 +99,17 @@ impl Sim {
         self.command(index, |node, now| node.join(now, seeds))
     }
 
-    /// Makes all other nodes join through node 0. The simulation runs while the joins are spread evenly across `over`.
+    /// Makes a node ready without its seeds, and without the founding delay; see [`Node::bootstrap`].
+    pub fn bootstrap(&mut self, index: usize) {
+        self.command(index, Node::bootstrap);
+    }
+
+    /// [Bootstraps](Self::bootstrap) node 0, and makes all other nodes join through it. The simulation runs while the
+    /// joins are spread evenly across `over`.
     pub fn join_all(&mut self, over: Duration) {
+        if !self.is_empty() {
+            self.bootstrap(0);
+        }
         let begin = self.now();
         for index in 1..self.len() {
             self.run_to(begin + over * index as u32 / self.len() as u32);

@@ -49,6 +49,9 @@ async fn cluster_scales_to_zero_and_back_on_new_addresses() {
             let file = |name: &str| folder.path().join(format!("{name}-{number}"));
             let builder = builder.snapshot(file("snapshot")).keys_file(file("keys"));
             let node = builder.config(Config::lan()).seeds([seed]).start().await.unwrap();
+            if (cycle, number) == (0, 0) {
+                node.bootstrap();
+            }
             assert_eq!(node.ready(PROMPTLY).await, Ok(()), "cycle {cycle}, node {number}");
             assert_eq!(node.keys().all().len(), 4 * cycle + number);
             node.keys().set(Scope::Shared, format!("{cycle}/{number}"), "1").unwrap();
@@ -97,4 +100,25 @@ async fn seed_that_only_streams_reach_is_reported_as_blocked_udp() {
     let node = builder.start().await.unwrap();
     assert_eq!(node.ready(Duration::from_secs(11)).await, Err(NotReady::NoMember));
     assert_eq!(node.why_not_ready(), Some(NotReadyCause::UdpBlocked(seed.local_addr())));
+}
+
+/// Depending on when the partition ends, a probe of the seed gets its reply before or after the seed becomes a member.
+#[tokio::test(start_paused = true)]
+async fn seed_that_responds_late_is_not_awaited_as_a_load_balancer() {
+    let addresses = ["10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"];
+    for partition in (0..24).map(|step| step * Duration::from_millis(500)) {
+        let network = Network::new(1);
+        network.set_latency(Duration::from_millis(10));
+        network.partition([addresses[2]]);
+        let mut nodes = Vec::new();
+        for address in addresses {
+            nodes.push(network.bind(address).seeds(addresses).start().await.unwrap());
+        }
+        sleep(partition).await;
+        network.heal();
+        for node in &nodes {
+            let result = node.ready(Duration::from_secs(60)).await;
+            assert_eq!(result, Ok(()), "{:?} after {partition:?}", node.why_not_ready());
+        }
+    }
 }

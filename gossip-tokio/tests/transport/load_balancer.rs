@@ -61,6 +61,7 @@ async fn node_that_first_reaches_itself_is_ready_with_the_keys() {
             None => builder,
         };
         let first = encrypted(node(&network, 1)).start().await.unwrap();
+        first.bootstrap();
         first.keys().set(Scope::Shared, "limit", "100").unwrap();
         let builder = Backends::new(&[2, 2, STARTING, 2, 1]).node(&network, 2);
         let second = encrypted(builder).start().await.unwrap();
@@ -73,6 +74,7 @@ async fn node_that_first_reaches_itself_is_ready_with_the_keys() {
 async fn refusing_backends_do_not_use_up_the_tries() {
     let network = Network::new(1);
     let first = node(&network, 1).start().await.unwrap();
+    first.bootstrap();
     first.keys().set(Scope::Shared, "limit", "100").unwrap();
     // Only every seventh connection succeeds, and the first five of those lead back to the node.
     let mut numbers = [[2].as_slice(), &[STARTING; 6]].concat().repeat(6);
@@ -88,6 +90,7 @@ async fn refusing_backends_do_not_use_up_the_tries() {
 async fn newcomers_that_still_try_backends_do_not_vouch_for_each_other() {
     let network = Network::new(1);
     let first = node(&network, 1).start().await.unwrap();
+    first.bootstrap();
     first.keys().set(Scope::Shared, "limit", "100").unwrap();
     let pod = |own, other| {
         Backends::new(&[own, other, STARTING, STARTING, STARTING, other, 1]).node(&network, own)
@@ -111,7 +114,8 @@ async fn first_pod_is_ready_if_the_load_balancer_is_late() {
 #[tokio::test(start_paused = true)]
 async fn stale_saved_peer_does_not_delay_the_other_backends() {
     let network = Network::new(1);
-    let _first = node(&network, 1).start().await.unwrap();
+    let first = node(&network, 1).start().await.unwrap();
+    first.bootstrap();
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("snapshot");
     Snapshot::new(NodeId::from_u128(2), Epoch::default(), vec![address(9)]).save(&file).unwrap();
@@ -131,13 +135,13 @@ async fn seed_that_is_down_does_not_delay_the_other_backends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_backend_founds_the_cluster_at_once_and_finds_later_ones() {
+async fn only_backend_founds_the_cluster_after_the_delay_and_finds_later_ones() {
     let network = Network::new(1);
     let backends = Backends::new(&[2]);
     let began = Instant::now();
     let founder = backends.node(&network, 2).start().await.unwrap();
     assert_eq!(founder.ready(TIMEOUT).await, Ok(()));
-    assert!(began.elapsed() < Duration::from_millis(200), "{:?}", began.elapsed());
+    assert!(began.elapsed() < Duration::from_millis(5_200), "{:?}", began.elapsed());
 
     let other = node(&network, 1).start().await.unwrap();
     sleep(Duration::from_mins(10)).await;

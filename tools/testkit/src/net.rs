@@ -206,6 +206,7 @@ impl Net {
 
     /// Makes all nodes join through the first, and runs until they know each other.
     pub fn join_all(&mut self) {
+        self.command(0, Node::bootstrap);
         for host in 0..self.hosts.len() {
             self.apply(host, &Input::Join { seeds: vec![0] });
         }

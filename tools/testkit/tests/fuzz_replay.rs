@@ -337,7 +337,7 @@ fn stored_exchanges_use_every_mtu_and_edit_every_kind() {
     assert!(runs.iter().any(|run| run.has_backoff));
     assert!(runs.iter().any(|run| run.has_retried_send));
     assert!(runs.iter().any(|run| run.has_refused_dry_run));
-    assert!(runs.iter().any(|run| run.has_referral));
+    assert!(runs.iter().any(|run| run.has_join_status));
     assert!(runs.iter().any(|run| run.has_versioned_want));
     assert!(runs.iter().any(|run| run.has_batched_copy));
 }

@@ -50,7 +50,8 @@ fn every_vector_is_read_completely() {
         let has_unknown = explanation.messages.iter().any(unknown);
         assert_eq!(
             has_unknown,
-            ["trailing_bytes.hex", "unknown_kind.hex"].contains(&&*name),
+            ["trailing_bytes.hex", "unknown_kind.hex", "welcome_with_referral.hex"]
+                .contains(&&*name),
             "{name}"
         );
     }

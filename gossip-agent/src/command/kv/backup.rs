@@ -8,15 +8,20 @@ use hyper::Method;
 
 use super::export_file::{self, Import};
 use crate::api_types::{BASE_IMPORT_LEN, ImportProgress, Info, KeyChange, KeyValue, SharedKey};
-use crate::cli::ClientOptions;
+use crate::cli::{ClientOptions, Stale};
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::command::input::{open, unreadable};
 use crate::command::output::{done, print_line};
 use crate::util::file::replace_file;
 use crate::util::text::print_stderr;
 
-pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) -> CliResult {
-    let client = connect(common).await?;
+pub(super) async fn export(
+    path: &Path,
+    prefix: &str,
+    stale: Stale,
+    common: &ClientOptions,
+) -> CliResult {
+    let client = Client::gated(common, stale)?;
     // Unlike the list of keys, a watch has no size limit, and the agent need not copy its whole store.
     let watch = format!("/v1/kv-watch?prefix={}", url_encode(prefix));
     let mut changes = client.get_stream(&watch).await?;
@@ -30,6 +35,11 @@ pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) ->
             _ => {}
         }
     }
+    if !stale.stale {
+        // An agent of 0.1.4, which may still run after an upgrade, lists its keys even if it is not ready.
+        client.request(Method::GET, "/v1/ready?voting=false", Body::None).await?;
+    }
+    ensure_complete(&["isolated", "keys-refused"], stale, common).await?;
     let total = keys.len();
     let json = export_file::write(keys);
     // Standard output must not get the summary below.
@@ -46,7 +56,7 @@ fn is_stdout(path: &Path) -> bool {
     path == Path::new("-") || (path.exists() && inode(path) == inode("/dev/stdout".as_ref()))
 }
 
-pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
+pub(super) async fn import(path: &Path, stale: Stale, common: &ClientOptions) -> CliResult {
     // A stream may be endless, but a file of any size may fit the agent's limits.
     let max_len = path.metadata().map_or(0, |file| file.len()).max(BASE_IMPORT_LEN as u64);
     let Import { keys, flagged } =
@@ -57,7 +67,9 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
         ));
     }
     let total = keys.len();
-    let client = connect(common).await?;
+    // Keys that the agent lacks would not count towards the limits.
+    ensure_complete(&["keys-refused"], stale, common).await?;
+    let client = Client::gated(common, stale)?;
     let mut progress = client.stream(Method::POST, "/v1/kv-import", Body::json(&keys)).await?;
     while let Ok(progress) = progress.next().await {
         match progress {
@@ -72,23 +84,14 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
     Err(client.closed_error())
 }
 
-/// Returns a client of an agent that has all keys. Otherwise an export would omit some, and an import would not count
-/// them towards the limits.
-async fn connect(common: &ClientOptions) -> CliResult<Client> {
-    let client = Client::new(common)?;
-    let refusal = |reason| {
-        CliError::Refused(format!(
-            "cannot confirm that the agent is ready and has all keys: {reason}"
-        ))
-    };
-    let ready = client.request(Method::GET, "/v1/ready?voting=false", Body::None).await;
-    if let Err(CliError::Refused(reason)) = ready {
-        return Err(refusal(reason));
-    }
-    let info: Info = client.get("/v1/info").await?;
-    // An agent stays ready when it begins to refuse keys.
-    match info.problems.into_iter().find(|problem| problem.code == "keys-refused") {
-        Some(problem) => Err(refusal(problem.cause)),
-        None => Ok(client),
+/// Fails if the agent has one of these problems, with which it stays ready although it may lack keys.
+async fn ensure_complete(codes: &[&str], stale: Stale, common: &ClientOptions) -> CliResult {
+    let info: Info = Client::new(common)?.get("/v1/info").await?;
+    match info.problems.iter().find(|problem| codes.contains(&problem.code.as_str())) {
+        Some(problem) if !stale.stale => Err(CliError::Refused(format!(
+            "cannot confirm that the agent has all keys: {}; --stale goes ahead with what it has",
+            problem.cause
+        ))),
+        _ => Ok(()),
     }
 }

@@ -9,13 +9,12 @@ use console::{Term, style};
 use hyper::Method;
 
 use super::input::argument;
-use super::lifecycle::data_client;
 use super::output::{
     self, Table, age, done, member, payload, print_json, print_json_list, print_line,
 };
 use crate::api_types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
-use crate::client::{Body, CliError, CliResult, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::util::text::print_stderr;
 
 pub(super) async fn run(command: Kv) -> CliResult {
@@ -25,8 +24,10 @@ pub(super) async fn run(command: Kv) -> CliResult {
         Kv::Rm(key) => remove(&key).await,
         Kv::Ls(prefix) => list(&prefix).await,
         Kv::Watch(prefix) => watch(&prefix).await,
-        Kv::Export { file, prefix, common } => backup::export(&file, &prefix, &common).await,
-        Kv::Import { file, common } => backup::import(&file, &common).await,
+        Kv::Export { file, prefix, stale, common } => {
+            backup::export(&file, &prefix, stale, &common).await
+        }
+        Kv::Import { file, stale, common } => backup::import(&file, stale, &common).await,
     }
 }
 
@@ -34,7 +35,7 @@ pub(super) async fn run(command: Kv) -> CliResult {
 async fn get(name: &KeyName) -> CliResult {
     let owner = name.own.as_ref().map(|owner| format!("?owner={}", url_encode(owner)));
     let path = format!("/v1/kv/{}{}", url_encode(&name.key), owner.unwrap_or_default());
-    let value: KeyValue = data_client(&name.common).await?.get(&path).await?;
+    let value: KeyValue = Client::gated(&name.common, name.stale)?.get(&path).await?;
     if let Some((owner, status)) = owner_of(&value).zip(departed_status(&value)) {
         print_stderr(format_args!(
             "note: the owner of this key, {owner}, is not live: its status is {status}"
@@ -56,20 +57,22 @@ async fn set(key: SetKey) -> CliResult {
     if let Some(ttl) = key.ttl {
         path += &format!("&ttl_ms={}", ttl.as_millis());
     }
+    if key.default {
+        path += "&default=true";
+    }
     let value = Body::Raw(argument(key.value)?);
-    data_client(&key.common).await?.request(Method::PUT, &path, value).await?;
-    done(&key.common, "set")
+    Client::gated(&key.common, key.stale)?.request(Method::PUT, &path, value).await?;
+    done(&key.common, if key.default { "set, unless the key has a value" } else { "set" })
 }
 
 async fn remove(key: &RemoveKey) -> CliResult {
     let path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
-    data_client(&key.common).await?.request(Method::DELETE, &path, Body::None).await?;
+    Client::gated(&key.common, key.stale)?.request(Method::DELETE, &path, Body::None).await?;
     done(&key.common, "removed")
 }
 
 async fn list(prefix: &Prefix) -> CliResult {
-    let keys: Vec<KeyValue> = data_client(&prefix.common)
-        .await?
+    let keys: Vec<KeyValue> = Client::gated(&prefix.common, prefix.stale)?
         .get(&format!("/v1/kv?prefix={}", url_encode(&prefix.prefix)))
         .await?;
     if prefix.common.json {
@@ -114,7 +117,7 @@ fn departed_status(key: &KeyValue) -> Option<&str> {
 
 /// Prints the keys, and then their changes.
 async fn watch(prefix: &Prefix) -> CliResult {
-    let client = data_client(&prefix.common).await?;
+    let client = Client::gated(&prefix.common, prefix.stale)?;
     let path = format!("/v1/kv-watch?prefix={}", url_encode(&prefix.prefix));
     let mut changes = client.get_stream(&path).await?;
     loop {

@@ -29,7 +29,7 @@ pub(super) struct Traffic {
 
 pub(super) async fn poll(client: &Client) -> CliResult<Snapshot> {
     let info = client.get("/v1/info").await?;
-    let members = client.get("/v1/members").await?;
+    let members = client.members(&info).await?;
     let metrics = client.request(Method::GET, "/metrics", Body::None).await?;
     let traffic = Traffic::read(&String::from_utf8_lossy(&metrics));
     Ok(Snapshot { info, members, traffic, taken: Instant::now() })

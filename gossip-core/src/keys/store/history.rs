@@ -149,6 +149,11 @@ impl History {
         self.entries.get(&of).is_some_and(|entry| entry.seen.has(version))
     }
 
+    /// Returns the greatest version of a sequence that this node has seen.
+    pub(crate) fn last(&self, of: Sequence) -> Option<u64> {
+        self.entries.get(&of).map(|entry| entry.seen.last())
+    }
+
     /// Returns whether this node has seen any version of a sequence.
     pub(crate) fn knows(&self, of: Sequence) -> bool {
         self.entries.get(&of).is_some()

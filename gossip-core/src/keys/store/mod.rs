@@ -49,7 +49,7 @@ pub(crate) mod sequence;
 #[cfg(test)]
 mod tests;
 mod usage;
-mod write;
+pub(super) mod write;
 mod writers;
 
 use alloc::vec::Vec;

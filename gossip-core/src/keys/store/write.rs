@@ -17,6 +17,17 @@ use crate::wire::keys::Sequence;
 /// An owner supersedes only forged counters below this, which leaves room for later writes.
 const MAX_REFUTABLE: u64 = 1 << 63;
 
+/// The writer names below this are for defaults, so that those also lose to a write with the same stamp.
+const DEFAULT_NAMES: u32 = 1 << 31;
+
+/// Number of names that a default tries before it gives up on finding an unused one.
+const MAX_NAME_DRAWS: u8 = 64;
+
+/// Returns a name for ordinary writes.
+pub(crate) fn ordinary_name(random: ShortId) -> ShortId {
+    ShortId(random.0 | DEFAULT_NAMES)
+}
+
 impl Store {
     /// Returns this node's writer id in a scope.
     pub(crate) fn writer_id(&self, scope: Scope) -> WriterId {
@@ -28,7 +39,7 @@ impl Store {
 
     /// Sets the writer name for shared keys. The node needs a new one whenever its state may have been rolled back.
     pub(crate) fn set_writer_name(&mut self, name: ShortId) {
-        self.own.name = name;
+        self.own.name = ordinary_name(name);
         self.clock.reset_count();
     }
 
@@ -81,6 +92,57 @@ impl Store {
             return Err(Refusal::Quota);
         }
         self.write(now, scope, key, Some(value), ttl)
+    }
+
+    /// Sets an absent shared key, with the lowest version that supersedes its known removal or expiry.
+    ///
+    /// The stamp is far below this node's others, so it needs a writer name of its own.
+    pub(crate) fn set_default(
+        &mut self,
+        now: Instant,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Option<KeyChange>, Refusal> {
+        let slot = self.find(self.writer_id(Scope::Shared), key);
+        let stored = slot.map(|slot| self.records.slot(slot));
+        if stored.is_some_and(|stored| stored.is_set()) {
+            return Ok(None);
+        }
+        if !self.has_room(
+            Scope::Shared,
+            key,
+            slot,
+            Usage { keys: 1, bytes: key.len() + value.len() },
+        ) {
+            return Err(Refusal::Quota);
+        }
+        let [removal, expiry] = self.end_sequences(key).map(|of| self.history.last(of));
+        // The entry for an expiry ends just below the value that has expired.
+        let ends = [
+            stored.map(|stored| stored.stamp),
+            removal,
+            expiry.map(|stamp| stamp.saturating_add(1)),
+        ];
+        let stamp = ends.into_iter().flatten().max().unwrap_or(0).saturating_add(1);
+        if !self.clock.observe(now, stamp) {
+            return Err(Refusal::Implausible);
+        }
+        let short = self.default_name(key).ok_or(Refusal::Quota)?;
+        let writer = KeyWriter::Shared { short, counts: true };
+        let record =
+            KeyRecord { writer, ..self.own_record(Scope::Shared, stamp, key, Some(value), None) };
+        self.put_own(now, WriterId::Shared(short), &record)
+    }
+
+    /// Returns a writer name for a default, which this node has never seen.
+    fn default_name(&self, key: &[u8]) -> Option<ShortId> {
+        let draw = |attempt: u8| {
+            let bytes = [&self.own.name.0.to_le_bytes()[..], &[attempt], key].concat();
+            ShortId(self.cluster.hash(&bytes) as u32 % DEFAULT_NAMES)
+        };
+        let is_used =
+            |short| self.history.knows(KeyWriter::Shared { short, counts: true }.sequence());
+        (0..MAX_NAME_DRAWS).map(draw).find(|short| !is_used(*short))
     }
 
     /// Sets a shared key from a backup, which may use the headroom.
@@ -185,7 +247,16 @@ impl Store {
         if scope == Scope::Shared && self.clock.needs_new_name(stamp) {
             self.rotate_writer_name(stamp);
         }
-        match self.put(now, writer_id, &record) {
+        self.put_own(now, writer_id, &record)
+    }
+
+    fn put_own(
+        &mut self,
+        now: Instant,
+        writer_id: WriterId,
+        record: &KeyRecord<'_>,
+    ) -> Result<Option<KeyChange>, Refusal> {
+        match self.put(now, writer_id, record) {
             KeyMerge::Changed(change) => Ok(Some(change)),
             KeyMerge::Refused(refusal) => Err(refusal),
             KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => Ok(None),

@@ -45,7 +45,7 @@ impl ReplicatedKeys {
             }
             Direction::OneWay => is_last || self.sync.pusher.is_confirmed(barrier.number),
         };
-        has_passed && !self.sync.state.is_joining()
+        has_passed && !self.sync.state.is_fetching()
     }
 
     /// Returns whether the keys have converged: this node recently had its peers' keys, and they have its writes.
@@ -78,6 +78,7 @@ impl ReplicatedKeys {
     /// Handles a write by the application. A shared write during a leave restarts the hand-over.
     pub(crate) fn on_key_written<A: Address>(&mut self, base: &mut Membership<A>, is_shared: bool) {
         self.sync.has_written = true;
+        self.sync.has_shared_write |= is_shared;
         self.sync.state.on_write();
         if is_shared && base.is_leaving() {
             self.hand_over(base);
@@ -91,7 +92,19 @@ impl ReplicatedKeys {
             // A leave has no time to wait for an earlier push.
             self.sync.pusher.round = None;
             self.advance_push(base);
+            self.review_handover(base);
         }
+    }
+
+    /// Keeps a leave waiting while the application's writes are on this node only, and its join may yet find a peer.
+    pub(crate) fn review_handover<A: Address>(&mut self, base: &mut Membership<A>) {
+        if self.sync.handover.is_none() || !self.sync.has_shared_write {
+            return;
+        }
+        if self.sync.awaits_join && self.sync.pusher.awaits_peer() {
+            self.advance_push(base);
+        }
+        self.sync.awaits_join = self.sync.pusher.awaits_peer() && base.may_find_cluster();
     }
 
     pub(crate) fn is_handed_over(&self) -> bool {
@@ -124,6 +137,7 @@ impl ReplicatedKeys {
         if digest != self.store.records.digest() {
             return self.sync.on_divergence(base.state.now, &base.state.config);
         }
+        base.startup.on_equal_keys(with);
         self.sync.on_confirmed(&mut self.store.cx(base), with, true);
         if self.do_digests_agree(base) {
             self.sync.on_agreement(&base.cx());

@@ -72,8 +72,8 @@ pub(crate) struct HistoryFetch {
     next_page: Option<HistoryPosition>,
     /// The first page that is not applied yet. The next fetch resumes there if this one fails.
     resume_at: HistoryPosition,
-    /// Whether the last fetch came from the established member that this newcomer waited for.
-    is_from_established: bool,
+    /// Whether the last fetch came from the member that this newcomer waited for.
+    is_from_seed: bool,
     /// The pages that wait for a sweep.
     pages: Vec<Box<[u8]>>,
     /// The size of this fetch so far, in datagrams.
@@ -90,7 +90,7 @@ impl HistoryFetch {
             stage: Stage::Idle { due: now, earliest: now, gaps: 0 },
             next_page: None,
             resume_at: HistoryPosition::FIRST,
-            is_from_established: false,
+            is_from_seed: false,
             pages: Vec::new(),
             size: 0,
             has_stream_failed: false,
@@ -100,8 +100,8 @@ impl HistoryFetch {
 
     /// Makes the first fetch due, because any earlier one came from a newcomer or has failed.
     pub(super) fn expect(&mut self, now: Instant) {
-        let Self { resume_at, is_from_established, .. } = *self;
-        *self = Self { resume_at, is_from_established, ..Self::new(now) };
+        let Self { resume_at, is_from_seed, .. } = *self;
+        *self = Self { resume_at, is_from_seed, ..Self::new(now) };
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -129,7 +129,7 @@ impl HistoryFetch {
         &mut self,
         cx: &mut StoreContext<'_, A>,
         with: NodeId,
-        is_established: bool,
+        is_seed: bool,
     ) {
         let Stage::Idle { due, earliest, gaps } = self.stage else { return };
         let has_gaps = earliest <= cx.now && cx.store.history.gaps() > gaps;
@@ -138,11 +138,11 @@ impl HistoryFetch {
         }
         if let Some(source) = source_of(cx, with) {
             debug_assert!(self.pages.is_empty(), "no page outlives its fetch");
-            if is_established && !self.is_from_established {
+            if is_seed && !self.is_from_seed {
                 // The pages so far may have come from a newcomer, whose history is incomplete.
                 self.resume_at = HistoryPosition::FIRST;
             }
-            self.is_from_established = is_established;
+            self.is_from_seed = is_seed;
             self.next_page = Some(self.resume_at);
             self.size = 0;
             self.has_stream_failed = false;

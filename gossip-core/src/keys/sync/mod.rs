@@ -20,8 +20,7 @@
 //!
 //! # Joining
 //!
-//! 1. [`seed`] finds an established member, which has the cluster's keys. That is usually the one that admitted this
-//!    node.
+//! 1. [`readiness`](crate::membership::readiness) chooses a member as the [`seed`], usually a ready one.
 //! 2. Anti-entropy fetches the keys. [`repair`] chooses datagrams or a bulk transfer, and [`import`] leaves other zones
 //!    to this zone's gateway.
 //! 3. The seed confirms, and so do three random peers, by equal digests or in a round.
@@ -40,19 +39,15 @@ mod import;
 mod push;
 mod repair;
 mod round;
-mod search;
 mod seed;
 mod state;
 mod sweep;
 #[cfg(test)]
 mod tests;
 
-use alloc::boxed::Box;
-
 use history::HistoryFetch;
 use push::Pusher;
 use round::{Round, RoundEvent};
-use search::SeedSearch;
 use state::{Phase, SyncState};
 use sweep::Sweep;
 
@@ -60,6 +55,7 @@ use super::context::StoreContext;
 use crate::member::Group;
 use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
+use crate::membership::effect::Effect;
 use crate::membership::gateway::Gateway;
 use crate::util::log::{debug, trace};
 use crate::util::rng::Rng;
@@ -118,6 +114,10 @@ pub(crate) struct Synchronizer {
     pusher: Pusher,
     /// The request that hands the shared keys over, once this node is leaving.
     handover: Option<u64>,
+    /// Whether the application has ever written a shared key.
+    has_shared_write: bool,
+    /// Whether the hand-over waits for a join to find a peer.
+    awaits_join: bool,
     pub(super) history: HistoryFetch,
     gateway: Gateway,
     /// The earliest time at which this node, as a gateway, contacts another zone for a member.
@@ -137,6 +137,8 @@ impl Synchronizer {
             has_written: false,
             pusher: Pusher::default(),
             handover: None,
+            has_shared_write: false,
+            awaits_join: false,
             history: HistoryFetch::new(now),
             gateway: Gateway::default(),
             next_import_at: now,
@@ -145,7 +147,7 @@ impl Synchronizer {
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
     pub(crate) fn is_handing_over(&self) -> bool {
-        self.handover.is_some() && self.pusher.round.is_some()
+        self.handover.is_some() && (self.pusher.round.is_some() || self.awaits_join)
     }
 
     /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round, since
@@ -210,30 +212,24 @@ impl Synchronizer {
         if is_seed && self.state.is_newcomer {
             self.history.expect(cx.now);
         }
-        let has_source = self.state.source.is_some();
-        let takes_any = self.state.awaited_seed().is_none() && !has_source;
-        if is_seed || takes_any {
-            self.history.begin_if_due(cx, peer, has_source);
+        if is_seed || !self.state.is_fetching() {
+            self.history.begin_if_due(cx, peer, is_seed && self.state.is_newcomer);
         }
-        if is_seed && self.state.is_newcomer && self.history.is_running() {
+        if is_seed && self.state.is_newcomer {
             debug!(cx, "keys from seed {peer:.8} have arrived, so fetching their history");
             self.state.phase = Phase::FetchingHistory { seed: peer };
         } else if is_seed {
             debug!(cx, "keys from seed {peer:.8} have arrived");
-            self.state.finish_join();
+            self.state.phase = Phase::Idle;
         }
     }
 
-    /// Stops waiting for a peer if it is the seed. If it was established, only another such member can replace it.
-    pub(super) fn lose_seed<A: Address>(&mut self, cx: &Context<'_, A>, peer: NodeId) {
-        if self.state.awaited_seed() != Some(peer) {
-            return;
-        }
-        debug!(cx, "giving up on the keys of seed {peer:.8}");
-        if self.state.source.is_some() {
-            self.state.phase = Phase::FindingSeed(Box::new(SeedSearch::new(cx)));
-        } else {
-            self.state.finish_join();
+    /// Stops waiting for a peer if it is the seed.
+    pub(super) fn lose_seed<A: Address>(&mut self, cx: &mut Context<'_, A>, peer: NodeId) {
+        if self.state.awaited_seed() == Some(peer) {
+            debug!(cx, "giving up on the keys of seed {peer:.8}");
+            self.state.phase = Phase::Idle;
+            cx.push(Effect::Fetched { seed: peer, is_complete: false });
         }
     }
 
@@ -362,8 +358,7 @@ impl Synchronizer {
 
 impl Timer for Synchronizer {
     fn next_timeout(&self) -> Option<Instant> {
-        let search = self.state.search().and_then(|search| search.retry_at);
-        time::earliest([self.due, self.pusher.next_timeout(), self.history.next_timeout(), search])
+        time::earliest([self.due, self.pusher.next_timeout(), self.history.next_timeout()])
     }
 }
 

@@ -1,50 +1,39 @@
-//! The state machine that decides whether a node has the cluster's keys. Readiness and barriers derive from it.
+//! The state machine that decides whether a node has its peers' keys. Barriers and convergence derive from it.
 //!
-//! A node has the cluster's keys once an *established* member, which has them, has confirmed, and that member's history
-//! has arrived. Until then it is a *newcomer*.
-//!
-//! A state is a [`Phase`], which follows the join, and a [`Freshness`], which follows the comparisons with peers. The
-//! two advance concurrently, because a newcomer compares with random peers while it waits for its seed. A node starts
-//! as `New` and `Stale`.
+//! A state is a [`Phase`], which follows the [fetch from a seed](super::seed), and a [`Freshness`], which follows the
+//! comparisons with peers. The two advance concurrently, because a node compares with random peers while it waits for
+//! its seed. A node starts as `Idle` and `Stale`.
 //!
 //! | From | Event | To |
 //! | --- | --- | --- |
-//! | `New` | A seed is still joining, or a peer arrives before any welcome. | `FindingSeed` |
-//! | `New`, `Joined` | A seed lacks the key-value protocol. | `FindingSeed` |
-//! | `New`, `FindingSeed`, `Joined` | An established member reports that the cluster has keys. | `Fetching` |
-//! | `New`, `FindingSeed` | An established member reports that it has none. | `Joined` |
-//! | `FindingSeed` | The [search](super::seed) finds only newcomers. | `Fetching` if one had keys, else `Joined` |
-//! | `Fetching` | The seed confirms. | `FetchingHistory` for a newcomer whose seed can send one, else `Joined` |
-//! | `FetchingHistory` | The history has arrived, or exceeds this node's limits. | `Joined` |
-//! | `Fetching`, `FetchingHistory` | The seed departs, restarts or keeps failing. | `FindingSeed` if it is the `source`, else `Joined` |
+//! | any phase | A seed has keys. | `Fetching` |
+//! | `Fetching` | The seed confirms. | `FetchingHistory` unless the node was ready, else `Idle` |
+//! | `FetchingHistory` | The history has arrived, or exceeds this node's limits. | `Idle` |
+//! | `Fetching`, `FetchingHistory` | The seed departs, restarts or keeps failing. | `Idle` |
 //! | any freshness | A seed is accepted, or a dead member returns. | `Stale` |
 //! | `Stale` | Three peers in a row have equal keys. | `Quiet` |
 //! | `Quiet` | A key changes, or a peer differs. | `Busy` |
 //! | any freshness | A round finishes with a confirmation. | `Busy` |
 //! | any freshness | A round is due, but peers agree and no rumour is active. | `Quiet` |
 //!
-//! Only in `New` and `Joined` is a node caught up or settled, and only there does it pass a barrier.
+//! Only in `Idle` is a ready node caught up or settled, and only there does it pass a barrier.
 
-use alloc::boxed::Box;
 use core::mem;
 
-use super::search::SeedSearch;
-use crate::id::ShortId;
 use crate::{Instant, NodeId};
 
-/// The progress of a join.
-#[derive(Clone, Debug)]
+/// The progress of a fetch from a seed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// No seed has admitted the node. The first node of a cluster stays here.
-    New,
-    /// The node looks for an established member.
-    FindingSeed(Box<SeedSearch>),
-    /// The node waits for the keys of the member that admitted it, because all other peers may be new as well.
-    Fetching { seed: NodeId },
+    Idle,
+    /// The node waits for the keys of one member, because all other peers may be new as well.
+    Fetching {
+        seed: NodeId,
+    },
     /// The node has the seed's keys, and waits for its history.
-    FetchingHistory { seed: NodeId },
-    /// The node waits for no seed.
-    Joined,
+    FetchingHistory {
+        seed: NodeId,
+    },
 }
 
 /// How far a node's keys can be trusted.
@@ -68,10 +57,8 @@ enum Freshness {
 pub(crate) struct SyncState {
     pub(super) phase: Phase,
     freshness: Freshness,
-    /// Whether the node had never had the cluster's keys when it began to join. Otherwise it only rejoins.
+    /// Whether the node was not ready when the last fetch began. Otherwise it only rejoins.
     pub(super) is_newcomer: bool,
-    /// The established member whose keys this newcomer is known to lack. It may have departed since.
-    pub(super) source: Option<ShortId>,
     /// Whether this node's writes may have stamps below the cluster's hybrid clock, because it has received neither
     /// that clock nor the cluster's keys.
     needs_restamp: bool,
@@ -80,21 +67,14 @@ pub(crate) struct SyncState {
 /// Queries.
 impl SyncState {
     pub(super) const NEW: Self = Self {
-        phase: Phase::New,
+        phase: Phase::Idle,
         freshness: Freshness::Stale,
         is_newcomer: false,
-        source: None,
         needs_restamp: true,
     };
 
-    /// Returns whether this node is searching for a seed, or waiting for its keys or history.
-    pub(super) fn is_joining(&self) -> bool {
-        !matches!(self.phase, Phase::New | Phase::Joined)
-    }
-
-    /// Returns whether the keys of this node may be only its own early writes.
-    pub(super) fn may_lack_keys(&self) -> bool {
-        self.is_newcomer || self.needs_restamp
+    pub(super) fn is_fetching(&self) -> bool {
+        self.phase != Phase::Idle
     }
 
     /// Returns the seed whose confirmation this node waits for.
@@ -109,17 +89,12 @@ impl SyncState {
         Some(seed)
     }
 
-    pub(super) fn search(&self) -> Option<&SeedSearch> {
-        let Phase::FindingSeed(search) = &self.phase else { return None };
-        Some(search)
-    }
-
     pub(super) fn is_stale(&self) -> bool {
         self.freshness == Freshness::Stale
     }
 
     pub(super) fn is_catching_up(&self) -> bool {
-        self.is_stale() || self.search().is_some() || self.seed().is_some()
+        self.is_stale() || self.seed().is_some()
     }
 
     /// Returns whether this node has its peers' keys, or had them recently.
@@ -129,7 +104,7 @@ impl SyncState {
             Freshness::Quiet => true,
             Freshness::Busy { trusted_until, .. } => now < trusted_until,
         };
-        !self.is_joining() && (is_trusted || do_digests_agree)
+        !self.is_fetching() && (is_trusted || do_digests_agree)
     }
 
     /// Returns whether this node is caught up, and its writes have reached a peer.
@@ -141,33 +116,14 @@ impl SyncState {
 
 /// Transitions.
 impl SyncState {
-    /// Starts a search, unless the node is already joining.
-    pub(super) fn begin_search(&mut self, search: SeedSearch) {
-        if !self.is_joining() {
-            self.is_newcomer = self.may_lack_keys();
-            self.phase = Phase::FindingSeed(Box::new(search));
+    /// Waits for the keys of a seed, if it has any. A ready node finishes an earlier fetch instead.
+    pub(super) fn fetch_from(&mut self, seed: Option<NodeId>, is_newcomer: bool) {
+        if is_newcomer || !self.is_fetching() {
+            self.is_newcomer = is_newcomer;
+            // Any earlier agreement or clock reading may have come from other newcomers.
+            self.needs_restamp |= is_newcomer;
+            self.phase = seed.map_or(Phase::Idle, |seed| Phase::Fetching { seed });
         }
-    }
-
-    /// Ends the search, if there is one, and waits for the keys of a seed. `source` is its short id if it is
-    /// established. An earlier seed stays, unless only the new one is established.
-    pub(super) fn fetch_from(&mut self, seed: NodeId, source: Option<ShortId>) {
-        self.is_newcomer = self.may_lack_keys();
-        let source = source.filter(|_| self.is_newcomer);
-        if self.awaited_seed().is_some() && (self.source.is_some() || source.is_none()) {
-            return;
-        }
-        // Any earlier agreement or clock reading may have come from other newcomers.
-        self.needs_restamp = self.is_newcomer;
-        self.source = source;
-        self.phase = Phase::Fetching { seed };
-    }
-
-    /// Stops waiting for any seed. A node that no established member has confirmed stays a newcomer for now, because
-    /// one of its other seeds may yet turn out to be established.
-    pub(super) fn finish_join(&mut self) {
-        self.is_newcomer &= self.source.take().is_none();
-        self.phase = Phase::Joined;
     }
 
     pub(super) fn become_stale(&mut self) {

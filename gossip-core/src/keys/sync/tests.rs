@@ -87,16 +87,16 @@ fn history_is_fetched_again_soon_after_the_first_time_and_after_many_gaps() {
 #[test]
 fn failed_history_fetch_resumes_unless_it_came_from_a_newcomer() {
     let position = |version| HistoryPosition { version, ..HistoryPosition::FIRST };
-    for (is_established, from) in [(true, position(5)), (false, HistoryPosition::FIRST)] {
+    for (is_seed, from) in [(true, position(5)), (false, HistoryPosition::FIRST)] {
         let mut world = World::new(Config::lan(), 2);
         let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
-        sync.state.fetch_from(id(1), is_established.then_some(ShortId(1)));
+        sync.state.fetch_from(is_seed.then_some(id(1)), true);
         sync.on_confirmed(&mut world.cx(), id(1), false);
         sync.history.on_page(&mut world.cx(), id(1), &page(Some(position(5)), &[0]), true);
         sync.history.on_page(&mut world.cx(), id(1), &page(Some(position(9)), &[0]), false);
         sync.history.give_up(world.base.now);
-        sync.lose_seed(&world.cx(), id(1));
-        sync.state.fetch_from(id(2), Some(ShortId(2)));
+        sync.lose_seed(&mut world.cx(), id(1));
+        sync.state.fetch_from(Some(id(2)), true);
         sync.on_confirmed(&mut world.cx(), id(2), false);
         let Some(Effect::Send { draft, .. }) = world.base.effects().pop() else { panic!() };
         assert_eq!(draft, KeysDraft::HistoryRequest { from }.into());

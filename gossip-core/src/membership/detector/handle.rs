@@ -226,6 +226,7 @@ impl<A: Address> Membership<A> {
     ) {
         let cx = &mut self.state.cx();
         self.replication.on_digest(cx, cx.table, from, members);
+        self.startup.on_digest(cx, from, members);
         protocols.notify(self, Notice::Digest { from, digest: keys });
     }
 

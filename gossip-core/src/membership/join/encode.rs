@@ -1,12 +1,13 @@
 //! Encoding of joins and welcomes.
 
 use super::Seeds;
-use super::message::{Join, JoinStatus, KeysStatus, Welcome};
+use super::message::{Join, JoinStatus, Welcome};
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::membership::context::Context;
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
+use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{AMPLIFICATION, NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
@@ -25,7 +26,8 @@ impl JoinDraft {
     pub(crate) fn write<A: Address>(
         &self,
         cx: &Context<'_, A>,
-        keys: Option<KeysStatus>,
+        stamp: ClockReading,
+        status: JoinStatus,
         seeds: &mut Seeds<A>,
         receiver: Option<NodeId>,
         writer: &mut Writer<'_>,
@@ -41,12 +43,8 @@ impl JoinDraft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local_id();
-                let mut keys = keys.filter(|_| admitted).unwrap_or_default();
-                if admitted && seeds.is_waiting(cx) && keys.status != JoinStatus::Waiting {
-                    keys.status = JoinStatus::Waiting;
-                    keys.referral = None;
-                }
-                writer.put(WELCOME, &Welcome { nonce, id, admitted, keys });
+                let (stamp, status) = if admitted { (stamp, status) } else { Default::default() };
+                writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp, status });
                 if admitted {
                     write_initial_members(cx, &mut seeds.rng, receiver, writer);
                 }

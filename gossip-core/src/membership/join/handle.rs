@@ -22,12 +22,15 @@ impl<A: Address> Membership<A> {
                 // node itself, at another of its addresses.
                 let admitted =
                     source.member.is_some() || source.sender == self.state.table.local().short;
+                if let Some(joiner) = source.member {
+                    self.startup.on_join(joiner, join.nonce);
+                }
                 reply.limit_bytes();
                 let welcome = JoinDraft::Welcome { nonce: join.nonce, admitted };
                 self.cx().respond(source, reply, Draft::Join(welcome));
             }
             JoinMessage::Welcome(welcome) => {
-                self.seeds.on_welcome(&mut self.state.cx(), welcome);
+                self.seeds.on_welcome(&mut self.state.cx(), source.address, welcome);
             }
         }
     }

@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
-use crate::id::ShortId;
-use crate::wire::keys::{ClockReading, serialize_appended};
+use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{ReadError, Reader, take};
 
@@ -41,36 +40,26 @@ pub(crate) struct Welcome {
     pub(crate) id: NodeId,
     /// Whether the sender admitted the joiner. It refuses if its table is full.
     pub(crate) admitted: bool,
-    pub(crate) keys: KeysStatus,
-}
-
-/// What the key-value protocol contributes to a welcome.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct KeysStatus {
     /// The reading of the sender's hybrid clock, if it holds or has seen any key.
     pub(crate) stamp: ClockReading,
-    #[serde(skip_serializing_if = "JoinStatus::is_joined")]
+    #[serde(skip_serializing_if = "JoinStatus::is_ready")]
     pub(crate) status: JoinStatus,
-    /// The member that the sender waits for. That member is established if the sender is waiting, and waiting if the
-    /// sender is searching.
-    #[serde(serialize_with = "serialize_appended")]
-    pub(crate) referral: Option<ShortId>,
 }
 
-/// The progress of a seed's own join.
+/// The readiness of a welcome's sender.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum JoinStatus {
     #[default]
-    Joined,
-    /// Its seeds were still joining, so it asks other members.
+    Ready,
+    /// It is not ready, and has no objection to founding a cluster.
     Searching,
-    /// It waits for a seed to respond, or for that seed's keys.
+    /// It has a silent seed or recently had one, or it waits for a ready member's keys.
     Waiting,
 }
 
 impl JoinStatus {
-    pub(crate) fn is_joined(&self) -> bool {
-        *self == Self::Joined
+    pub(crate) fn is_ready(&self) -> bool {
+        *self == Self::Ready
     }
 }
 
@@ -81,11 +70,8 @@ impl Welcome {
             nonce: reader.fixed32()?,
             id: NodeId(reader.array()?),
             admitted: reader.flag()?,
-            keys: KeysStatus {
-                stamp: ClockReading::take(&mut reader),
-                status: reader.value().unwrap_or_default(),
-                referral: reader.fixed32().map(ShortId),
-            },
+            stamp: ClockReading::take(&mut reader),
+            status: reader.value().unwrap_or_default(),
         })
     }
 }

@@ -5,11 +5,13 @@
 //! that the seed considers dead learns so from the reply, and retries with a higher incarnation.
 //!
 //! Afterwards, every `join.reconnect_interval`, the node contacts one dead member or one seed whose address has no live
-//! member. Both sides of a partition do this, and the first reply reunites them.
+//! member. Both sides of a partition do this, and the first reply reunites them. A node that is not ready, or has
+//! no [healthy seed](silence), tries more often.
 
 pub(crate) mod encode;
 mod handle;
 pub(crate) mod message;
+mod silence;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +19,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use message::Welcome;
+pub(crate) use silence::call_interval;
 
 use super::context::{Context, State};
 use super::effect::Effect;
@@ -27,8 +30,8 @@ use crate::util::log::debug;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId, Status};
 
-/// Maximum number of unresponsive seeds from earlier joins that a node keeps retrying.
-const MAX_SILENT: usize = 64;
+/// Maximum number of seeds from earlier joins that a node keeps retrying.
+const MAX_REMEMBERED: usize = 64;
 
 /// Maximum number of seeds that a join retries at once. Datagrams for hosts that are down stay in the socket buffer for
 /// seconds, and more would fill it.
@@ -36,9 +39,6 @@ const MAX_RETRIED: usize = 8;
 
 /// Limit on the factor by which the congestion backoff slows a join's retries.
 const MAX_RETRY_FACTOR: u32 = 4;
-
-/// Number of its own addresses that a node recognises among its seeds.
-const MAX_ALIASES: usize = 8;
 
 /// The joins in progress, and the seeds that a node keeps contacting.
 #[derive(Clone, Debug)]
@@ -48,30 +48,36 @@ pub(crate) struct Seeds<A> {
     join_count: u64,
     /// Addresses that the node contacts as long as no live member is there.
     configured: Vec<A>,
-    /// Unresponsive seeds from earlier joins, oldest first. They are retried like configured seeds.
-    silent: Vec<A>,
-    /// The seeds that are only hints, which this node needs only if it has no others.
+    /// The seeds of earlier joins that did not respond, or did before this node was ready, oldest first. They are
+    /// retried like configured seeds.
+    remembered: Vec<A>,
+    /// The latest seed that has responded to a join.
+    joined: Option<A>,
+    /// The seeds that are only saved peers.
     pub(crate) hints: Vec<A>,
-    /// The nonce of joins to `configured` and `silent` seeds. Joins to other members use its complement.
+    /// Whether readiness still waits for them.
+    pub(crate) awaits_hints: bool,
+    /// The nonce of joins on a stream. Polls use its complement, and joins to a seed combine it with the address.
     nonce: u32,
-    /// The latest seeds that turned out to be this node.
-    aliases: Vec<A>,
+    /// The latest seeds at which a member with another address has responded, which may be this node.
+    pub(crate) aliases: Vec<(A, NodeId)>,
     /// The dead members that the node keeps contacting.
     dead: RoundRobin,
     /// The index of the next seed to retry.
     cursor: usize,
     /// Whether the next attempt goes to a seed, if there is a choice.
     prefers_seed: bool,
-    /// Whether the driver has seeds that it may not have resolved yet.
-    pub(crate) are_expected: bool,
+    /// Number of seeds whose addresses the driver does not know yet.
+    pub(crate) unresolved: usize,
     /// Whether the driver still tries the backends of a load balancer.
     pub(crate) expects_backends: bool,
-    /// Whether a seed has admitted this node, or the node has turned out to be its only seed.
-    is_welcomed: bool,
-    /// Whether a member that has finished its own join has admitted this node.
+    /// Whether a ready member has admitted this node.
     pub(crate) is_admitted: bool,
-    /// When this node stops waiting for its seeds. It is set once the node has a peer.
-    wait_deadline: Option<Instant>,
+    is_ready: bool,
+    /// Number of calls to a seed, for lack of a healthy one. It wraps.
+    pub(crate) calls: u32,
+    /// When to make the next call, unless a seed was healthy at the last timeout.
+    next_call: Option<Instant>,
     next_reconnect: Instant,
 }
 
@@ -114,41 +120,46 @@ impl<A: Address> Seeds<A> {
             joins: Vec::new(),
             join_count: 0,
             configured: Vec::new(),
-            silent: Vec::new(),
+            remembered: Vec::new(),
+            joined: None,
             hints: Vec::new(),
+            awaits_hints: true,
             nonce,
             dead: RoundRobin::default(),
             aliases: Vec::new(),
             cursor: 0,
             prefers_seed: false,
-            are_expected: false,
+            unresolved: 0,
             expects_backends: false,
-            is_welcomed: false,
             is_admitted: false,
-            wait_deadline: None,
+            is_ready: false,
+            calls: 0,
+            next_call: None,
             next_reconnect,
         }
     }
 
-    /// Replaces the addresses that the node contacts as long as no live member is there. A node without a live peer
-    /// contacts the new ones immediately, unless a join does.
+    /// Replaces the addresses that the node contacts as long as no live member is there. A node that is alone or not
+    /// ready contacts the new ones immediately, unless a join does.
     pub(crate) fn set(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) {
         let known = core::mem::replace(&mut self.configured, addresses);
-        if cx.table.live_count() > 0 {
+        self.aliases.retain(|(seed, _)| !known.contains(seed) || self.configured.contains(seed));
+        if !self.is_urgent(cx.table) {
             return;
         }
         let own = &cx.table.local_claim().address;
         let joining = Vec::from_iter(self.unanswered().cloned());
         let is_new = |seed: &&A| *seed != own && !known.contains(seed) && !joining.contains(seed);
         for seed in self.configured.iter().filter(is_new) {
-            cx.push(join_effect(seed, self.nonce));
-            self.next_reconnect = self.next_reconnect.min(cx.now + retry_interval(cx));
+            cx.push(join_effect(seed, self.nonce_for(cx.table, seed)));
+            self.next_reconnect = self.next_reconnect.min(cx.now + self.retry_interval(cx));
         }
     }
 
     /// Stops retrying an address that did not respond to a join.
     pub(crate) fn forget(&mut self, address: &A) {
-        self.silent.retain(|seed| seed != address);
+        self.remembered.retain(|seed| seed != address);
+        self.joined.take_if(|seed| seed == address);
         for seed in self.joins.iter_mut().flat_map(|join| &mut join.seeds) {
             seed.is_forgotten |= seed.address == *address;
         }
@@ -160,9 +171,9 @@ impl<A: Address> Seeds<A> {
         self.aliases.clear();
         if cx.table.live_count() == 0 {
             // It may be the only way into the cluster, so the join must survive a loss.
-            remember_seed(&mut self.silent, winner);
+            remember_seed(&mut self.remembered, winner);
         }
-        cx.push(join_effect(winner, self.nonce));
+        cx.push(join_effect(winner, self.nonce_for(cx.table, winner)));
     }
 
     pub(crate) fn on_dead(&mut self, table: &Table<A>, id: &NodeId) {
@@ -174,91 +185,10 @@ impl<A: Address> Seeds<A> {
         self.unanswered().all(|seed| self.is_admitted && self.hints.contains(seed))
     }
 
-    /// Returns the seeds that keep this node from having joined.
-    pub(crate) fn awaited(&self, table: &Table<A>) -> Vec<A> {
-        let is_needed = |seed: &&A| !self.is_admitted || !self.hints.contains(seed);
-        let is_searching = !self.is_welcomed || table.live_count() == 0;
-        let absent = self.others(table).filter(|seed| {
-            is_searching && !table.at_address(seed).any(|slot| slot.status().is_live())
-        });
-        let mut seeds = Vec::new();
-        for seed in self.unanswered().chain(absent).filter(is_needed) {
-            if !seeds.contains(seed) {
-                seeds.push(seed.clone());
-            }
-        }
-        seeds
-    }
-
-    /// Returns whether this node has seeds and peers, but no seed is among its peers yet. The seeds may be gone
-    /// permanently, so the wait ends `join.timeout` after the first peer.
-    pub(crate) fn is_waiting(&mut self, cx: &Context<'_, A>) -> bool {
-        if self.expects_backends {
-            return true;
-        }
-        if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live_count() == 0 {
-            return false;
-        }
-        let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
-        let is_waiting = self.lacks_welcome(cx.table) && !self.has_needed(cx.table, &is_listed);
-        if is_waiting {
-            self.wait_deadline.get_or_insert(cx.now + cx.config.join.timeout);
-        } else {
-            self.wait_deadline = Some(cx.now);
-        }
-        is_waiting
-    }
-
-    /// Returns whether this node has other seeds, and none has admitted it. A hint counts once a join has asked it.
-    pub(crate) fn lacks_welcome(&self, table: &Table<A>) -> bool {
-        let is_hint = |seed| self.hints.contains(seed);
-        !self.is_welcomed
-            && (!self.has_only_hints(table) || self.unanswered().chain(&self.silent).any(is_hint))
-    }
-
-    fn has_only_hints(&self, table: &Table<A>) -> bool {
-        !self.are_expected && !self.has_other(table, &|seed| !self.hints.contains(seed))
-    }
-
-    pub(crate) fn is_seed(&self, table: &Table<A>, id: &NodeId) -> bool {
-        table.get(id).is_some_and(|slot| self.has_other(table, &|seed| slot.is_live_at(seed)))
-    }
-
-    /// Returns whether a seed that can end this node's wait matches. Hints can only if there are no others, because
-    /// they may be newcomers that joined through this node before it restarted.
-    fn has_needed(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> bool {
-        let has_only_hints = self.has_only_hints(table);
-        let is_needed = |seed: &A| has_only_hints || !self.hints.contains(seed);
-        self.has_other(table, &|seed| is_needed(seed) && is_match(seed))
-    }
-
-    fn has_other(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> bool {
-        self.find_other(table, is_match).is_some()
-    }
-
-    /// Returns the first match among the [other seeds](Self::others). All searches share this loop, to save flash.
-    fn find_other(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> Option<&A> {
-        self.others(table).find(|seed| is_match(seed))
-    }
-
-    /// Iterates over all seeds other than this node. They may repeat.
-    fn others(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
-        let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
-        let all = asked.chain(&self.configured).chain(&self.silent);
-        let own = &table.local_claim().address;
-        all.filter(move |seed| *seed != own && !self.aliases.contains(seed))
-    }
-
     /// Iterates over the seeds of all joins in progress that have not admitted this node.
     pub(crate) fn unanswered(&self) -> impl Iterator<Item = &A> {
         let seeds = self.joins.iter().flat_map(|join| &join.seeds);
         seeds.filter(|seed| seed.admitted_by.is_none()).map(|seed| &seed.address)
-    }
-
-    /// Iterates over the seeds of all joins in progress that have admitted this node, each with its id.
-    pub(crate) fn answered(&self) -> impl Iterator<Item = (&A, NodeId)> {
-        let seeds = self.joins.iter().flat_map(|join| &join.seeds);
-        seeds.filter_map(|seed| Some((&seed.address, seed.admitted_by?)))
     }
 
     pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {
@@ -282,42 +212,37 @@ impl<A: Address> Seeds<A> {
         id
     }
 
-    pub(crate) fn on_welcome(&mut self, cx: &mut Context<'_, A>, welcome: Welcome) {
-        let is_own = welcome.id == cx.table.local_id();
-        let is_rejoin = welcome.nonce == !self.nonce;
-        let mut seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
-        let mut hint = None;
-        match seeds.find(|seed| seed.nonce == welcome.nonce) {
+    /// Handles a welcome that has come from the address `from`.
+    pub(crate) fn on_welcome(&mut self, cx: &mut Context<'_, A>, from: &A, welcome: Welcome) {
+        let is_poll = welcome.nonce == self.poll_nonce();
+        let mut asked = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
+        let seed = match asked.find(|seed| seed.nonce == welcome.nonce) {
             Some(seed) if welcome.admitted => {
-                hint = self.hints.iter().find(|hint| **hint == seed.address);
                 seed.admitted_by = Some(welcome.id);
-                if is_own && !self.aliases.contains(&seed.address) {
-                    self.aliases.insert(0, seed.address.clone());
-                    self.aliases.truncate(MAX_ALIASES);
-                }
+                self.joined = Some(seed.address.clone());
+                Some(seed.address.clone())
             }
-            Some(seed) => seed.error = JoinError::Refused,
-            None if welcome.nonce == self.nonce || is_rejoin => {}
-            None => return,
-        }
+            Some(seed) => {
+                seed.error = JoinError::Refused;
+                None
+            }
+            None if is_poll => None,
+            None if welcome.nonce == self.nonce => Some(from.clone()),
+            None => {
+                let is_asked = |seed: &A| self.nonce_for(cx.table, seed) == welcome.nonce;
+                // The winner of an id conflict is no seed.
+                let seed =
+                    Some(from).filter(|from| is_asked(from)).or_else(|| self.find(&is_asked));
+                let Some(seed) = seed else { return };
+                Some(seed.clone())
+            }
+        };
         if welcome.admitted {
-            cx.push(Effect::CatchUp { seed: welcome.id, keys: welcome.keys });
-            let ends_wait = if is_own {
-                // The node founds the cluster if it has no other seed. Only a join's nonce reveals which seed is this
-                // node, so without a known alias, assume the first.
-                let alias = self.find_other(cx.table, &|_| self.aliases.is_empty());
-                !self.has_other(cx.table, &|seed| Some(seed) != alias)
-            } else {
-                let is_needed =
-                    hint.is_none_or(|hint| self.has_needed(cx.table, &|seed| seed == hint));
-                (is_needed && !is_rejoin) || welcome.keys.status.is_joined()
-            };
-            // A seed that has led back to this node may be a load balancer, which the driver still explores.
-            self.is_welcomed |= ends_wait && !(is_own && self.are_expected);
-            self.is_admitted |= !is_own && welcome.keys.status.is_joined();
-            if ends_wait {
-                self.wait_deadline = Some(cx.now);
+            if let Some(seed) = seed {
+                self.add_alias(seed, welcome.id);
             }
+            self.is_admitted |= welcome.id != cx.table.local_id() && welcome.status.is_ready();
+            cx.push(Effect::Admitted { welcome, is_poll });
         }
         self.try_joins(cx);
     }
@@ -363,8 +288,8 @@ impl<A: Address> Seeds<A> {
             for seed in &seeds {
                 // This includes an address in another cluster, which a member of this cluster may take over.
                 let is_silent = seed.outcome().is_err_and(|error| error != JoinError::Refused);
-                if is_silent && !seed.is_forgotten {
-                    remember_seed(&mut self.silent, &seed.address);
+                if (is_silent || !self.is_ready) && !seed.is_forgotten {
+                    remember_seed(&mut self.remembered, &seed.address);
                 }
             }
             let outcome = |seed: &Seed<A>| (seed.address.clone(), seed.outcome());
@@ -386,28 +311,37 @@ impl<A: Address> Seeds<A> {
         } else if let Some((index, to)) = seed {
             debug!(cx, "retrying seed {to:?}, where no live member is known");
             self.cursor = index + 1;
-            cx.push(join_effect(&to, self.nonce));
+            cx.push(join_effect(&to, self.nonce_for(cx.table, &to)));
         }
     }
 
-    /// Returns the join that this node sends to its configured seeds.
+    /// Returns the join that this node sends on a stream.
     pub(crate) fn draft(&self) -> JoinDraft {
         JoinDraft::Join { nonce: self.nonce }
     }
 
-    /// Asks a member for a welcome, as if it were a seed.
-    pub(super) fn send_join(&self, cx: &mut Context<'_, A>, to: NodeId) {
-        cx.send(to, JoinDraft::Join { nonce: !self.nonce });
+    /// Returns the nonce of the joins to a seed. It identifies the seed even if the welcome comes from another address.
+    fn nonce_for(&self, table: &Table<A>, seed: &A) -> u32 {
+        self.nonce ^ table.address_hash(seed) as u32
+    }
+
+    fn poll_nonce(&self) -> u32 {
+        !self.nonce
+    }
+
+    /// Asks a member for a welcome, to learn its status.
+    pub(super) fn poll(&self, cx: &mut Context<'_, A>, to: NodeId) {
+        cx.send(to, JoinDraft::Join { nonce: self.poll_nonce() });
     }
 
     /// Returns the index and address of the next seed that has no live member.
     fn next_missing_seed(&self, table: &Table<A>) -> Option<(usize, A)> {
-        let count = self.configured.len() + self.silent.len();
+        let count = self.configured.len() + self.remembered.len();
         let start = self.cursor.min(count);
         let at = |index| {
             self.configured
                 .get(index)
-                .unwrap_or_else(|| &self.silent[index - self.configured.len()])
+                .unwrap_or_else(|| &self.remembered[index - self.configured.len()])
         };
         let mut seeds = (start..start + count).map(|index| (index % count, at(index % count)));
         let absent = |seed: &A| !table.records.iter().any(|slot| slot.is_live_at(seed));
@@ -416,19 +350,23 @@ impl<A: Address> Seeds<A> {
 
     pub(crate) fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
         let joins = self.joins.iter().map(|join| join.next_retry.min(join.deadline));
-        let has_seeds = !self.configured.is_empty() || !self.silent.is_empty();
+        let has_seeds = !self.configured.is_empty() || !self.remembered.is_empty();
         let reconnects = has_seeds || state.table.has_departed();
-        joins.chain(reconnects.then_some(self.next_reconnect)).min()
+        joins.chain(reconnects.then_some(self.next_reconnect)).chain(self.next_call).min()
     }
 
     pub(crate) fn on_timeout(&mut self, state: &mut State<A>) {
         let cx = &mut state.cx();
         self.try_joins(cx);
-        if self.next_reconnect <= cx.now {
-            let mut interval = retry_interval(cx);
-            if self.is_waiting(cx) {
-                interval = interval.min(cx.config.detector.probe_interval);
+        if self.next_call.is_none_or(|at| at <= cx.now) {
+            self.next_call = None;
+            if self.lacks_healthy_seed(cx.table) {
+                self.next_call = Some(cx.now + call_interval(cx.config));
+                self.call(cx);
             }
+        }
+        if self.next_reconnect <= cx.now {
+            let mut interval = self.retry_interval(cx);
             if cx.table.live_count() == 0 {
                 // Without jitter, nodes that start together would overflow the same queue at each retry.
                 interval = interval / 2 + self.rng.within(interval);
@@ -437,25 +375,30 @@ impl<A: Address> Seeds<A> {
             self.reconnect(cx);
         }
     }
-}
 
-/// Returns the time between two attempts, which is shorter for a node without a live peer.
-fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
-    let alone = cx.table.live_count() == 0;
-    let interval = cx.config.join.reconnect_interval;
-    if alone { interval.min(cx.config.detector.probe_interval) } else { interval }
+    /// Returns whether this node is alone or not ready.
+    fn is_urgent(&self, table: &Table<A>) -> bool {
+        table.live_count() == 0 || !self.is_ready
+    }
+
+    /// Returns the time between two attempts.
+    fn retry_interval(&self, cx: &Context<'_, A>) -> Duration {
+        let interval = cx.config.join.reconnect_interval;
+        let urgent = interval.min(cx.config.detector.probe_interval);
+        if self.is_urgent(cx.table) { urgent } else { interval }
+    }
 }
 
 fn join_effect<A: Address>(address: &A, nonce: u32) -> Effect<A> {
     Effect::SendTo { address: address.clone(), draft: JoinDraft::Join { nonce }.into() }
 }
 
-/// Remembers an unresponsive seed. Evicts the oldest seed if the list is full.
-fn remember_seed<A: Address>(silent: &mut Vec<A>, seed: &A) {
-    silent.retain(|other| other != seed);
-    if silent.len() == MAX_SILENT {
-        silent.remove(0);
+/// Remembers a seed. Evicts the oldest one if the list is full.
+fn remember_seed<A: Address>(seeds: &mut Vec<A>, seed: &A) {
+    seeds.retain(|other| other != seed);
+    if seeds.len() == MAX_REMEMBERED {
+        seeds.remove(0);
     }
-    silent.push(seed.clone());
-    debug_assert!(silent.len() <= MAX_SILENT, "the list of seeds is bounded");
+    seeds.push(seed.clone());
+    debug_assert!(seeds.len() <= MAX_REMEMBERED, "the list of seeds is bounded");
 }

@@ -5,15 +5,17 @@ use crate::membership::testing::{World, id};
 use crate::transport::draft::Draft;
 
 fn seeds(world: &World) -> Seeds<u32> {
-    Seeds::new(world.now, &world.config, &[3; 32])
+    let mut seeds = Seeds::new(world.now, &world.config, &[3; 32]);
+    seeds.on_ready(&world.table);
+    seeds
 }
 
 fn welcome_from(nonce: u32, seed: u32, admitted: bool) -> Welcome {
-    Welcome { nonce, id: id(seed), admitted, keys: message::KeysStatus::default() }
+    Welcome { nonce, id: id(seed), admitted, stamp: Default::default(), status: Default::default() }
 }
 
-fn catch_up(seed: u32) -> Effect<u32> {
-    Effect::CatchUp { seed: id(seed), keys: message::KeysStatus::default() }
+fn admitted(nonce: u32, seed: u32) -> Effect<u32> {
+    Effect::Admitted { welcome: welcome_from(nonce, seed, true), is_poll: false }
 }
 
 /// Takes the address and nonce of each queued join.
@@ -48,8 +50,8 @@ fn join_contacts_silent_seeds_again() {
     assert_eq!(first.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [7, 8]);
 
     let welcome = welcome_from(first[0].1, 7, true);
-    seeds.on_welcome(&mut world.cx(), welcome);
-    assert_eq!(world.effects(), [catch_up(7)]);
+    seeds.on_welcome(&mut world.cx(), &0, welcome);
+    assert_eq!(world.effects(), [admitted(first[0].1, 7)]);
 
     world.now = seeds.next_timeout(&world).unwrap();
     seeds.on_timeout(&mut world);
@@ -59,7 +61,7 @@ fn join_contacts_silent_seeds_again() {
     seeds.on_timeout(&mut world);
     let outcomes = [(7, Ok(id(7))), (8, Err(JoinError::NoAnswer))];
     assert_eq!(world.reported(), [finished(join, &outcomes)]);
-    assert_eq!(sent_joins(&mut world), [(8, seeds.nonce)]);
+    assert_eq!(sent_joins(&mut world), [(8, seeds.nonce_for(&world.table, &8))]);
     assert!(seeds.is_idle());
 }
 
@@ -98,19 +100,19 @@ fn refusal_is_reported_only_when_the_join_times_out() {
     let first_joins = sent_joins(&mut world);
     let [(_, first), (_, second)] = first_joins[..] else { panic!("{first_joins:?}") };
     let forged = welcome_from(first.wrapping_add(1), 9, true);
-    seeds.on_welcome(&mut world.cx(), forged);
+    seeds.on_welcome(&mut world.cx(), &0, forged);
     for (nonce, index) in [(first, 7), (second, 8)] {
         let refusal = welcome_from(nonce, index, false);
-        seeds.on_welcome(&mut world.cx(), refusal);
+        seeds.on_welcome(&mut world.cx(), &0, refusal);
     }
     assert_eq!(world.effects(), []);
 
     world.now = world.now + world.config.detector.probe_timeout;
     seeds.on_timeout(&mut world);
     assert_eq!(sent_joins(&mut world), first_joins, "both are asked again");
-    seeds.on_welcome(&mut world.cx(), welcome_from(first, 7, true));
-    seeds.on_welcome(&mut world.cx(), welcome_from(first, 7, false));
-    assert_eq!(world.effects(), [catch_up(7)], "a late refusal is ignored");
+    seeds.on_welcome(&mut world.cx(), &0, welcome_from(first, 7, true));
+    seeds.on_welcome(&mut world.cx(), &0, welcome_from(first, 7, false));
+    assert_eq!(world.effects(), [admitted(first, 7)], "a late refusal is ignored");
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
@@ -126,17 +128,17 @@ fn seed_in_another_cluster_is_reported_and_retried() {
     let nonces: Vec<_> = sent_joins(&mut world).into_iter().map(|(_, nonce)| nonce).collect();
     (7..=9).for_each(|address| seeds.on_foreign(&address));
     // A spoofed datagram cannot override the seed's real response.
-    seeds.on_welcome(&mut world.cx(), welcome_from(nonces[1], 8, true));
-    seeds.on_welcome(&mut world.cx(), welcome_from(nonces[2], 9, false));
+    seeds.on_welcome(&mut world.cx(), &0, welcome_from(nonces[1], 8, true));
+    seeds.on_welcome(&mut world.cx(), &0, welcome_from(nonces[2], 9, false));
     seeds.on_foreign(&9);
-    assert_eq!(world.effects(), [catch_up(8)]);
+    assert_eq!(world.effects(), [admitted(nonces[1], 8)]);
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
     let foreign = (7, Err(JoinError::OtherCluster));
     let outcomes = [foreign, (8, Ok(id(8))), (9, Err(JoinError::Refused))];
     assert_eq!(world.reported(), [finished(join, &outcomes)]);
-    assert_eq!(sent_joins(&mut world), [(7, seeds.nonce)]);
+    assert_eq!(sent_joins(&mut world), [(7, seeds.nonce_for(&world.table, &7))]);
 }
 
 #[test]
@@ -156,7 +158,11 @@ fn reconnect_alternates_between_dead_and_absent_seeds() {
             world.effects.clear();
         }
         for (to, nonce) in sent_joins(&mut world) {
-            assert_eq!((to, nonce), (50, seeds.nonce), "a live member is at 2");
+            assert_eq!(
+                (to, nonce),
+                (50, seeds.nonce_for(&world.table, &50)),
+                "a live member is at 2"
+            );
             absent += 1;
         }
     }
@@ -172,13 +178,15 @@ fn silent_seeds_of_joins_are_contacted_later() {
         seeds.join(&mut world.cx(), (first..first + 40).collect());
         let nonce = sent_joins(&mut world)[0].1;
         let welcome = welcome_from(nonce, first, true);
-        seeds.on_welcome(&mut world.cx(), welcome);
+        seeds.on_welcome(&mut world.cx(), &0, welcome);
         world.now = world.now + world.config.join.timeout;
         seeds.on_timeout(&mut world);
         world.effects();
     }
     seeds.set(&mut world.cx(), [200].into());
     seeds.set(&mut world.cx(), [201].into());
+    // A hint gets no calls.
+    seeds.hints = [201].into();
     world.effects();
     let mut contacted = Vec::new();
     for _ in 0..50 {
@@ -200,7 +208,7 @@ fn forgotten_seeds_are_not_contacted_later() {
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
     seeds.forget(&8);
-    assert_eq!(seeds.silent, [9]);
+    assert_eq!(seeds.remembered, [9]);
 }
 
 #[test]
@@ -241,6 +249,7 @@ fn newest_silent_seeds_are_kept() {
 fn time_until_tried(run: u8) -> u64 {
     let mut world = World::new(Config::lan(), 4);
     let mut seeds = Seeds::<u32>::new(world.now, &world.config, &[run; 32]);
+    seeds.on_ready(&world.table);
     for index in [1, 2] {
         world.accuse(index, crate::member::Level::Dead, 9);
         seeds.on_dead(&world.table, &id(index));
@@ -305,15 +314,18 @@ fn stopping_ends_all_joins() {
 }
 
 #[test]
-fn own_welcome_ends_the_wait_only_without_other_seeds() {
-    for (aliases, is_waiting) in [(1, true), (2, false)] {
-        let mut world = World::new(Config::lan(), 1);
-        let mut seeds = seeds(&world);
-        seeds.are_expected = true;
-        seeds.join(&mut world.cx(), [7, 8].into());
-        for &(_, nonce) in &sent_joins(&mut world)[..aliases] {
-            seeds.on_welcome(&mut world.cx(), welcome_from(nonce, 0, true));
-        }
-        assert_eq!(seeds.is_waiting(&world.cx()), is_waiting);
+fn seed_is_silent_unless_this_node_or_a_live_member_has_responded_there() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut seeds = Seeds::new(world.now, &world.config, &[3; 32]);
+    seeds.set(&mut world.cx(), [2, 7, 8, 9].into());
+    let nonces = sent_joins(&mut world);
+    for (index, member) in [(1, 0), (2, 1)] {
+        // The response comes from another address.
+        seeds.on_welcome(&mut world.cx(), &50, welcome_from(nonces[index].1, member, true));
     }
+    assert!(seeds.silent(&world.table).eq(&[9]));
+    assert!(seeds.include_this_node(&world.table) && seeds.has_majority(&world.table));
+    world.accuse(1, crate::member::Level::Dead, 9);
+    assert!(seeds.silent(&world.table).eq(&[8, 9]));
+    assert!(!seeds.has_majority(&world.table));
 }

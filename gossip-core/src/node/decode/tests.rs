@@ -30,7 +30,7 @@ use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
 use crate::membership::direct::message::{Payload, Sender};
-use crate::membership::join::message::{Join, JoinMessage, JoinStatus, KeysStatus, Welcome};
+use crate::membership::join::message::{Join, JoinMessage, JoinStatus, Welcome};
 use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, SyncEnd};
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
@@ -301,26 +301,28 @@ fn vector_join() {
 #[test]
 fn vector_welcome() {
     let vector = include_str!("../../../tests/vectors/welcome.hex");
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, keys: KeysStatus::default() };
+    let welcome = welcome(None, JoinStatus::Ready);
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
+}
+
+fn welcome(stamp: Option<u64>, status: JoinStatus) -> Welcome {
+    Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp: ClockReading(stamp), status }
 }
 
 #[test]
 fn vector_welcome_with_stamp() {
     let vector = include_str!("../../../tests/vectors/welcome_with_stamp.hex");
-    let stamp = ClockReading(Some(1_700_000_000_000 << 16 | 5));
-    let keys = KeysStatus { stamp, ..KeysStatus::default() };
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, keys };
+    let welcome = welcome(Some(1_700_000_000_000 << 16 | 5), JoinStatus::Ready);
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
 #[test]
 fn vector_welcome_with_referral() {
     let vector = include_str!("../../../tests/vectors/welcome_with_referral.hex");
-    let referral = Some(ShortId(0x1413_1211));
-    let keys = KeysStatus { status: JoinStatus::Searching, referral, ..KeysStatus::default() };
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, keys };
-    check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
+    let welcome = welcome(None, JoinStatus::Searching);
+    // Only 0.1.4 and earlier append a referral.
+    let sent = (welcome, ShortId(0x1413_1211));
+    check_put(vector, WELCOME, &sent, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
 #[test]
@@ -826,11 +828,8 @@ fn every_message<'a>(
             nonce,
             id,
             admitted: flag,
-            keys: KeysStatus {
-                stamp,
-                status: JoinStatus::Waiting,
-                referral: flag.then_some(ShortId(nonce)),
-            },
+            stamp,
+            status: JoinStatus::Waiting,
         })),
         Message::Repair(
             set,

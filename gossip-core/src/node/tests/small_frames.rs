@@ -36,6 +36,13 @@ fn record_leaves_room_for_a_join() {
     assert_fits(JOIN, |node, writer| {
         let mut seeds = Seeds::new(at(0), node.config(), &[0; 32]);
         let join = JoinDraft::Join { nonce: u32::MAX };
-        join.write(&node.membership.cx(), None, &mut seeds, None, writer);
+        join.write(
+            &node.membership.cx(),
+            Default::default(),
+            Default::default(),
+            &mut seeds,
+            None,
+            writer,
+        );
     });
 }

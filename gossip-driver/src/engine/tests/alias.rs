@@ -40,27 +40,30 @@ fn udp_and_tcp(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared
 }
 
 #[test]
-fn founder_without_tcp_is_ready_within_two_seconds_and_warns_once() {
+fn founder_without_tcp_waits_and_says_why() {
     let nodes = founder();
-    let ((), warnings) = capture_warnings(|| {
-        run_with(&nodes, Duration::from_secs(2), only_udp);
-        assert!(gossip(&nodes, 0).is_ready());
-        run_with(&nodes, Duration::from_secs(200), only_udp);
-    });
+    let ((), warnings) = capture_warnings(|| run_with(&nodes, Duration::from_secs(200), only_udp));
     let about_tcp = warnings.iter().filter(|it| it.contains("forwards TCP") && it.contains(ALIAS));
     assert_eq!(about_tcp.count(), 1, "{warnings:?}");
+    assert!(!gossip(&nodes, 0).is_ready());
+    run_with(&nodes, Duration::from_secs(9), udp_and_tcp);
+    assert!(gossip(&nodes, 0).is_ready());
 }
 
 #[test]
-fn founder_warns_if_a_backend_closes_the_connection_as_another_cluster_does() {
+fn removed_load_balancer_is_no_longer_awaited() {
     let nodes = founder();
-    let ((), warnings) = capture_warnings(|| {
-        run_with(&nodes, 2 * STEP, only_udp);
-        run_with(&nodes, Duration::from_secs(2), udp_and_tcp);
-    });
-    assert!(warnings.iter().any(|it| it.contains("same cluster name")), "{warnings:?}");
-    let ((), warnings) =
-        capture_warnings(|| run_with(&founder(), Duration::from_secs(2), udp_and_tcp));
+    run_with(&nodes, Duration::from_secs(20), only_udp);
+    gossip(&nodes, 0).set_seeds(["192.0.2.1:7946"]).unwrap();
+    run_with(&nodes, Duration::from_secs(6), only_udp);
+    assert!(gossip(&nodes, 0).is_ready());
+}
+
+#[test]
+fn founder_behind_a_load_balancer_needs_only_the_founding_delay() {
+    let nodes = founder();
+    let ((), warnings) = capture_warnings(|| run_with(&nodes, Duration::from_secs(5), udp_and_tcp));
+    assert!(gossip(&nodes, 0).is_ready());
     assert!(warnings.iter().all(|it| !it.contains(ALIAS)), "{warnings:?}");
 }
 
@@ -70,19 +73,7 @@ fn founder_is_ready_if_tcp_works_before_udp() {
     run_with(&nodes, Duration::from_secs(20), only_tcp);
     let cause = NotReadyCause::UdpBlocked(ALIAS.parse().unwrap());
     assert_eq!(gossip(&nodes, 0).why_not_ready(), Some(cause));
-    run_with(&nodes, Duration::from_secs(39), udp_and_tcp);
-    // A welcome from itself makes the node compare its members, just as the next probe succeeds.
-    let engine = nodes[0].1.guard.engine();
-    run_with(&nodes, Duration::from_secs(1), deliver_datagrams);
-    let mut join = engine.shared.lock().node.join_frame();
-    let request = join.clone();
-    let mut welcome = engine.handle_request(nodes[0].0, &mut join).unwrap();
-    engine.shared.command(|state, now| {
-        state.node.handle_join_reply(now, &nodes[0].0, &request, &mut welcome).unwrap();
-        assert!(!state.node.is_settled());
-    });
-    assert!(only_tcp(nodes[0].0, engine, &nodes), "the probe of the first minute is pending");
-    run_with(&nodes, Duration::from_secs(2), udp_and_tcp);
+    run_with(&nodes, Duration::from_secs(7), udp_and_tcp);
     assert!(gossip(&nodes, 0).is_ready());
 }
 
@@ -97,7 +88,7 @@ fn founder_is_ready_if_tcp_works_before_udp_and_join_events_are_lost() {
     });
     run_with(&nodes, Duration::from_secs(59), only_tcp);
     assert!(!gossip(&nodes, 0).is_ready());
-    run_with(&nodes, Duration::from_secs(3), udp_and_tcp);
+    run_with(&nodes, Duration::from_secs(8), udp_and_tcp);
     assert!(gossip(&nodes, 0).is_ready());
 }
 

@@ -50,9 +50,9 @@ fn last_member_needs_a_peer_only_if_it_has_another_seed() {
 }
 
 #[test]
-fn failed_join_leaves_a_node_a_cluster_by_itself() {
+fn failed_join_once_leaves_a_node_a_cluster_by_itself() {
     let nodes = [start("127.0.0.2:1", |builder| builder)];
-    let join = nodes[0].1.handle.join([SEED]);
+    let join = nodes[0].1.handle.join_once([SEED]);
     run(&nodes, LONG);
     assert!(join.wait_timeout(Duration::ZERO).unwrap()[0].result.is_err());
     assert!(passes(&nodes));

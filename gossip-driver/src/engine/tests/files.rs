@@ -51,6 +51,7 @@ fn damaged_files_are_reported_to_an_early_subscriber() {
     let files = ["snapshot", "keys"].map(|name| folder.path().join(name));
     files.iter().for_each(|file| fs::write(file, "damaged").unwrap());
     let nodes = [start(SEED, |builder| builder.snapshot(&files[0]).keys_file(&files[1]))];
+    nodes[0].1.handle.bootstrap();
     run(&nodes, Duration::from_secs(1));
     let mut events = nodes[0].1.handle.events();
     let ((), logged) = capture_warnings(|| run(&nodes, Duration::from_secs(20)));

@@ -21,13 +21,140 @@ fn joiner() -> (SocketAddr, Prepared) {
 }
 
 #[test]
-fn node_without_other_seeds_is_ready_at_once() {
-    for seeds in [&[][..], &[SEED]] {
-        let (_, node) = start(SEED, |builder| builder.seeds(seeds));
-        drop(node.handle.join(seeds));
-        assert!(node.handle.is_ready());
-        assert_eq!(outcome(&mut node.handle.ready(Duration::ZERO)), Some(Ok(())));
+fn only_a_seedless_node_on_a_random_port_is_ready_at_once() {
+    let nodes = [
+        start(SEED, |builder| builder),
+        start("127.0.0.2:1", |builder| builder.seeds(["127.0.0.2:1"])),
+    ];
+    assert_eq!(outcome(&mut gossip(&nodes, 0).ready(Duration::ZERO)), Some(Ok(())));
+    run(&nodes, Duration::from_secs(5) - STEP);
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(NotReadyCause::FoundingDelay));
+    run(&nodes, STEP);
+    assert!(gossip(&nodes, 1).is_ready());
+}
+
+#[test]
+fn bootstrapped_node_needs_no_peer() {
+    let nodes = [joiner()];
+    let node = gossip(&nodes, 0);
+    node.keys().set(Scope::Shared, "a", "1").unwrap();
+    let (mut wait, barrier) = (node.ready(LONG), node.keys().settled());
+    node.bootstrap();
+    assert_eq!(outcome(&mut wait), Some(Ok(())));
+    assert_eq!(barrier.wait_timeout(Duration::ZERO), Some(true));
+}
+
+#[test]
+fn watch_and_publish_wait_for_the_cluster() {
+    let mut nodes = vec![joiner()];
+    let (mut watch, mut stale) =
+        (gossip(&nodes, 0).keys().watch(""), gossip(&nodes, 0).keys().watch_stale(""));
+    let published = gossip(&nodes, 0).topic("deploy").publish("now");
+    run(&nodes, LONG);
+    assert_eq!((watch.try_next(), stale.try_next()), (None, Some(KeyChange::Ready)));
+    nodes.push(start(SEED, |builder| builder));
+    nodes[1].1.guard.engine().link.clock.advance_wall_clock(LONG);
+    let mut messages = gossip(&nodes, 1).topic("deploy").subscribe();
+    gossip(&nodes, 1).keys().set(Scope::Shared, "a", "1").unwrap();
+    run(&nodes, LONG);
+    assert!(matches!(watch.try_next(), Some(KeyChange::Set(_))));
+    assert_eq!(watch.try_next(), Some(KeyChange::Ready));
+    assert_eq!(published.wait_timeout(Duration::ZERO), Some(Ok(1)));
+    assert!(matches!(messages.try_next(), Some(crate::TopicUpdate::Message(_))));
+}
+
+#[test]
+fn leave_right_after_the_start_delivers_the_writes_or_reports_their_loss() {
+    for is_seed_up in [true, false] {
+        let mut nodes = vec![joiner()];
+        nodes.extend(is_seed_up.then(|| start(SEED, |builder| builder)));
+        let mut events = gossip(&nodes, 0).events();
+        gossip(&nodes, 0).keys().set(Scope::Shared, "a", "1").unwrap();
+        drop(gossip(&nodes, 0).leave());
+        run(&nodes, LONG / 6);
+        let lost = Update::Event(crate::Event::Key(gossip_core::KeyEvent::NotHandedOver));
+        assert_eq!(std::iter::from_fn(|| events.try_next()).any(|it| it == lost), !is_seed_up);
+        assert!(nodes[1..].iter().all(|(_, seed)| seed.handle.keys().get_shared("a").is_some()));
     }
+}
+
+/// Starts a node with the seed `seeds.test:1`, which resolves to these addresses.
+fn with_name(own: &str, addresses: &[&str]) -> (SocketAddr, Prepared) {
+    let node = start(own, |builder| builder.seeds(["seeds.test:1"]));
+    // This keeps the node from making lookups of its own.
+    let engine = node.1.guard.engine();
+    engine.shared.command(|state, now| state.seeds.take_due(now, LONG * 100, |_| false));
+    resolve(engine, addresses);
+    node
+}
+
+fn resolve(engine: &Engine, addresses: &[&str]) {
+    engine.seed_resolved(
+        "seeds.test:1",
+        Ok(addresses.iter().map(|it| it.parse().unwrap()).collect()),
+    );
+}
+
+#[test]
+fn name_must_respond_at_all_its_addresses_of_one_ip_family() {
+    let nodes = [
+        with_name(SEED, &["[::1]:1", SEED]),
+        with_name("127.0.0.2:1", &["127.0.0.2:1", "127.0.0.3:1"]),
+    ];
+    run(&nodes, LONG);
+    assert!(gossip(&nodes, 0).is_ready());
+    let cause = NotReadyCause::NoMember(vec!["127.0.0.3:1".into()]);
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
+    // The silent address no longer counts once the name has dropped it.
+    resolve(nodes[1].1.guard.engine(), &["127.0.0.2:1"]);
+    run(&nodes, LONG / 10);
+    assert!(gossip(&nodes, 1).is_ready());
+}
+
+#[test]
+fn dead_seed_delays_no_join_but_is_reported() {
+    let dead = "127.0.0.8:7946";
+    let mut nodes = cluster(2, &Config::lan());
+    nodes.push(start("127.0.0.9:7946", |builder| builder.seeds([SEED, dead])));
+    let mut wait = gossip(&nodes, 2).ready(LONG);
+    run(&nodes, 5 * STEP);
+    assert_eq!(outcome(&mut wait), Some(Ok(())));
+    run(&nodes, LONG);
+    let seeds = vec![(dead.parse().unwrap(), JoinError::NoAnswer)];
+    assert_eq!(gossip(&nodes, 2).current_warnings(), [Warning::NoSeed { seeds }]);
+}
+
+/// Runs a node that is its own only seed from these files, and stops it. Returns why it was not ready at its start.
+fn cause_at_start(
+    folder: &std::path::Path,
+    act: impl FnOnce(&[(SocketAddr, Prepared)]),
+) -> Option<NotReadyCause> {
+    let nodes = [start(SEED, |builder| {
+        builder.seeds([SEED]).snapshot(folder.join("snapshot")).keys_file(folder.join("keys"))
+    })];
+    let cause = gossip(&nodes, 0).why_not_ready();
+    act(&nodes);
+    cause
+}
+
+#[test]
+fn restart_skips_the_delay_only_after_a_run_that_was_ready() {
+    let folder = tempfile::tempdir().unwrap();
+    let causes = [STEP, LONG, STEP, STEP]
+        .map(|time| cause_at_start(folder.path(), |nodes| run(nodes, time)));
+    let delay = Some(NotReadyCause::FoundingDelay);
+    assert_eq!(causes, [delay.clone(), delay, None, None]);
+}
+
+#[test]
+fn damaged_keys_file_blocks_founding_across_restarts_until_a_bootstrap() {
+    let folder = tempfile::tempdir().unwrap();
+    cause_at_start(folder.path(), |nodes| run(nodes, LONG));
+    std::fs::write(folder.path().join("keys"), "damaged").unwrap();
+    let damaged = Some(NotReadyCause::DamagedKeys);
+    assert_eq!(cause_at_start(folder.path(), |nodes| run(nodes, LONG)), damaged);
+    assert_eq!(cause_at_start(folder.path(), |nodes| gossip(nodes, 0).bootstrap()), damaged);
+    assert_eq!(cause_at_start(folder.path(), |_| ()), None);
 }
 
 #[test]
@@ -99,7 +226,9 @@ fn error_names_what_is_missing() {
         outcome(&mut gossip(&nodes, 1).ready(Duration::ZERO)),
         Some(Err(NotReady::KeysNotConverged))
     );
-    nodes.push(start("127.0.0.9:7946", |builder| builder.seeds([SEED, "127.0.0.8:7946"])));
+    let seed = "127.0.0.8:7946";
+    nodes.push(start("127.0.0.9:7946", |builder| builder.seeds([seed])));
+    nodes.push(start(seed, |builder| builder.seeds([seed])));
     let (mut short, mut long) = (gossip(&nodes, 2).ready(5 * STEP), gossip(&nodes, 2).ready(LONG));
     run(&nodes, LONG);
     assert_eq!(outcome(&mut short), Some(Err(NotReady::MembersNotConverged)));
@@ -164,7 +293,7 @@ fn isolated_node_stays_ready_and_waits_only_for_listed_peers() {
 #[test]
 fn dropped_wait_leaves_no_deadline() {
     let (_, node) = joiner();
-    let deadline = || node.guard.engine().shared.view(|state| state.readiness.deadline());
+    let deadline = || node.guard.engine().shared.view(|state| state.waiters.deadline());
     let wait = node.handle.ready(LONG);
     assert!(deadline().is_some());
     drop(wait);
@@ -238,6 +367,7 @@ fn seed_that_is_still_joining_is_the_cause_instead_of_the_keys() {
     let cause = NotReadyCause::JoiningSeed(nodes[0].0);
     assert!(warnings.iter().any(|line| line.contains(&cause.to_string())), "{warnings:?}");
     assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
+    gossip(&nodes, 0).bootstrap();
     let log = capture_logs(|| run(&nodes, LONG));
     assert!(format!("{log:?}").contains("ready now"), "{log:?}");
     assert_eq!(gossip(&nodes, 1).why_not_ready(), None);

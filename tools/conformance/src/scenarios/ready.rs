@@ -9,17 +9,20 @@ use crate::wait::{TIMEOUT, done, until};
 
 pub(super) fn node_that_is_its_only_seed_is_ready(adapter: Adapter) {
     let alone = adapter.node(1).start().unwrap();
+    alone.bootstrap();
     assert!(alone.is_ready());
     assert_eq!(done(alone.ready(Duration::ZERO)), Ok(()));
 
     let address = own_address();
-    let named = adapter.bind(address).cluster("a").seeds([name_of(address)]).start().unwrap();
+    // This shortens the founding delay.
+    let config = probeless_config().with(|config| config.join.timeout = Duration::from_secs(1));
+    let named = adapter.bind(address).config(config.clone()).cluster("a").seeds([name_of(address)]).start().unwrap();
     assert_eq!(done(named.ready(TIMEOUT)), Ok(()));
 
     // Only the answer shows that the seed is this node.
     let address = own_address();
     let (_socket, advertised) = silent();
-    let node = adapter.bind(address).advertise(advertised).cluster("a").seeds([address]);
+    let node = adapter.bind(address).config(config).advertise(advertised).cluster("a").seeds([address]);
     let node = node.start().unwrap();
     drop(node.join([address]));
     assert_eq!(done(node.ready(TIMEOUT)), Ok(()));

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use gossip_core::events::{ConnectionOutcome, QueryId};
 use gossip_core::{
-    CommandError, Config, Event, Member, MessageEvent, Node, Order, QueryEvent, RequestId, Scope,
-    Tags, Targets, Topic, TopicEvent,
+    CommandError, Config, Event, Member, MessageEvent, Node, Order, QueryEvent, Readiness,
+    RequestId, Scope, Tags, Targets, Topic, TopicEvent,
 };
 
 use super::edits;
@@ -77,7 +77,7 @@ pub struct Outcome {
     pub has_retried_send: bool,
     pub has_refused_dry_run: bool,
     /// Which optional fields the datagrams carried.
-    pub has_referral: bool,
+    pub has_join_status: bool,
     pub has_versioned_want: bool,
     pub has_batched_copy: bool,
 }
@@ -130,18 +130,18 @@ fn check_intact(bytes: &[u8]) {
 /// Checks that the reasons for which a node waits agree with its state.
 fn check_waiting(node: &Node<u32>) {
     let keys = node.keys();
-    if keys.awaited_source().is_some() || keys.joining_seed().is_some() {
-        assert!(!keys.is_caught_up(), "a node has caught up, but still waits for a member");
+    if node.readiness() != Readiness::Ready && node.local().has_keys() {
+        assert!(!keys.is_caught_up(), "a node has caught up, but is not ready");
     }
     let seeds = node.awaited_seeds();
     assert_eq!(BTreeSet::from_iter(&seeds).len(), seeds.len(), "a seed is awaited twice");
     assert!(node.blocked_member().is_none_or(|id| node.member(&id).is_some()));
 }
 
-/// Returns whether the body of a welcome ends with a referral.
-fn has_referral(welcome: &[u8]) -> bool {
+/// Returns whether the body of a welcome ends with a status.
+fn has_join_status(welcome: &[u8]) -> bool {
     /// The lengths of such a body, without and with a clock reading.
-    const LENGTHS: [usize; 2] = [26, 34];
+    const LENGTHS: [usize; 2] = [22, 30];
     LENGTHS.contains(&welcome.len())
 }
 
@@ -400,7 +400,7 @@ impl Run {
         }
         for (kind, body) in packets.iter().flat_map(|packet| messages(&packet.bytes)) {
             match kind {
-                kind::WELCOME => self.outcome.has_referral |= has_referral(body),
+                kind::WELCOME => self.outcome.has_join_status |= has_join_status(body),
                 kind::PIECE_WANT => self.outcome.has_versioned_want |= has_version(body),
                 kind::COPY => self.outcome.has_batched_copy |= body[0] & BATCHED != 0,
                 _ => {}

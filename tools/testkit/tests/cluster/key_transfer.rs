@@ -121,7 +121,7 @@ fn keys_come_by_datagram_if_streams_hang() {
 #[test]
 fn peers_push_keys_to_a_node_that_cannot_connect() {
     const NEWCOMER: usize = 3;
-    let mut net = Net::new(&[0, 1, 2, NEWCOMER].map(id), 2, &Config::lan());
+    let mut net = Net::new(&[0, 1, 2, NEWCOMER].map(id), 3, &Config::lan());
     write_keys(&mut net.hosts[0].driven.node, net.now, 1_000, 4_000);
     for host in 0..=NEWCOMER {
         net.run_for(20 * SECOND, true);

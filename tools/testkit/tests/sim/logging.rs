@@ -149,6 +149,7 @@ fn backoff_is_logged_when_it_starts_and_ends() {
 fn key_sync_of_a_joiner_is_logged() {
     let mut sim = Sim::cluster(2, SimConfig::new(1), &Config::lan());
     sim.command(0, |node, now| node.set_key(now, Scope::Shared, b"mode", b"on", None)).unwrap();
+    sim.bootstrap(0);
     let lines = capture(Level::Debug, || {
         sim.join(1, [0]);
         sim.run_for(seconds(10));
@@ -156,9 +157,9 @@ fn key_sync_of_a_joiner_is_logged() {
     assert_in_order(
         &lines,
         &[
-            "00000002: seed 00000001 reports that the cluster has keys",
+            "00000002: member 00000001 is ready",
             "00000002: keys from seed 00000001 have arrived",
-            "00000002: keys are no longer stale",
+            "00000002: ready",
         ],
     );
 }

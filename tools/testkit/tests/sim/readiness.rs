@@ -1,9 +1,9 @@
-//! A newcomer is ready once an established member has confirmed its keys, and that member's history has arrived.
+//! A newcomer is ready once a ready member has confirmed its keys, and that member's history has arrived.
 
 use std::ops::Range;
 use std::time::Duration;
 
-use gossip_core::{Config, Scope};
+use gossip_core::{Config, Readiness, Scope, SearchCause};
 use gossip_sim::{Fault, Link, SharedLink, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -29,6 +29,7 @@ impl Sites {
         let link = SharedLink::between(0..established, newcomers.clone());
         sim.set_shared_link(&link, Some(Link::mbit(mbit)));
         (0..established).for_each(|node| sim.set_seeds(node, [0]));
+        sim.bootstrap(0);
         sim.run_for(5 * SECOND);
         Self { sim, newcomers, keys: 0 }
     }
@@ -41,6 +42,12 @@ impl Sites {
 
     fn join(&mut self, seeds: Range<usize>) {
         self.newcomers.clone().for_each(|node| _ = self.sim.join(node, seeds.clone()));
+    }
+
+    fn forget_seed(&mut self, seed: u32) {
+        self.newcomers
+            .clone()
+            .for_each(|node| self.sim.command(node, |node, _| node.forget_seed(seed)));
     }
 
     fn cut_link(&mut self) {
@@ -71,8 +78,7 @@ impl Sites {
 }
 
 fn is_ready(sim: &Sim, node: usize) -> bool {
-    let node = sim.node(node);
-    node.live_peer_count() > 0 && node.is_settled() && node.keys().is_caught_up()
+    sim.node(node).readiness() == Readiness::Ready
 }
 
 fn set(sim: &mut Sim, key: &str, value: &[u8]) {
@@ -104,11 +110,13 @@ fn newcomers_find_another_member_if_their_seed_stops() {
 fn newcomers_and_their_joiners_are_not_ready_during_an_outage() {
     for seed in 0..2 {
         let mut sites = Sites::new(seed, 3, 6, 10.0).with_keys(100, 15_000);
+        sites.sim.command(8, |node, _| node.expect_seeds(true));
         (3..8).for_each(|node| _ = sites.sim.join(node, 0..3));
         sites.sim.run_for(500 * MILLI);
         sites.cut_link();
         sites.assert_none_is_ready_for(20 * SECOND);
         sites.sim.join(8, [3]);
+        sites.sim.command(8, |node, _| node.expect_seeds(false));
         sites.assert_none_is_ready_for(40 * SECOND);
         sites.sim.heal();
         sites.run_until_ready(90 * SECOND).unwrap();
@@ -123,8 +131,14 @@ fn dead_source_blocks_readiness_until_it_is_forgotten() {
     sites.sim.crash(0);
     sites.assert_none_is_ready_for(60 * SECOND);
     let source = sites.sim.id(0);
-    assert_eq!(sites.sim.node(1).keys().awaited_source(), Some(source));
+    assert_eq!(
+        sites.sim.node(1).readiness(),
+        Readiness::Searching(SearchCause::DeadSource(source))
+    );
     sites.sim.command(1, |node, now| node.forget(now, source)).unwrap();
+    sites.assert_none_is_ready_for(20 * SECOND);
+    // It was their seed too.
+    sites.forget_seed(0);
     sites.sim.run_until(20 * SECOND, |sim| (1..5).all(|node| is_ready(sim, node))).unwrap();
 }
 
@@ -134,6 +148,7 @@ fn newcomers_take_over_from_a_source_that_leaves() {
     sites.join(0..1);
     sites.sim.run_for(500 * MILLI);
     sites.sim.leave(0);
+    sites.forget_seed(0);
     sites.sim.run_until(20 * SECOND, |sim| (1..5).all(|node| is_ready(sim, node))).unwrap();
 }
 
@@ -172,8 +187,7 @@ fn large_site_waits_for_the_end_of_its_chain_of_seeds() {
     sites.sim.join(1, [0]);
     sites.sim.join(2, [1]);
     (3..61).for_each(|node| _ = sites.sim.join(node, [2]));
-    sites.assert_none_is_ready_for(6 * SECOND);
-    assert_eq!(sites.sim.node(3).keys().joining_seed(), Some(sites.sim.id(1)));
+    sites.assert_none_is_ready_for(60 * SECOND);
     sites.sim.heal();
     sites.run_until_ready(20 * SECOND).unwrap();
 }
@@ -253,7 +267,7 @@ fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_a_seed() {
     sites.sim.command(1, |node, _| node.set_hints([2]));
     sites.sim.join(1, [0, 2]);
     sites.sim.join(2, [1]);
-    sites.assert_none_is_ready_for(6 * SECOND);
+    sites.assert_none_is_ready_for(60 * SECOND);
     sites.sim.heal();
     sites.run_until_ready(20 * SECOND).unwrap();
 }
@@ -265,7 +279,7 @@ fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_an_unresolved_seed() 
     sites.sim.command(1, |node, _| node.expect_seeds(true));
     sites.sim.join(1, [2]);
     sites.sim.join(2, [1]);
-    sites.assert_none_is_ready_for(6 * SECOND);
+    sites.assert_none_is_ready_for(60 * SECOND);
     sites.sim.join(1, [0]);
     sites.run_until_ready(20 * SECOND).unwrap();
 }
@@ -274,16 +288,17 @@ fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_an_unresolved_seed() 
 fn node_that_joins_only_through_saved_peers_does_not_pose_as_established() {
     let mut sites = Sites::new(1, 1, 2, 10.0).with_keys(10, 100);
     sites.cut_link();
+    sites.sim.restart(1);
     sites.sim.command(1, |node, _| node.set_hints([0]));
     sites.sim.join(1, [0]);
     sites.sim.join(2, [1]);
-    sites.assert_none_is_ready_for(6 * SECOND);
+    sites.assert_none_is_ready_for(10 * SECOND);
     sites.sim.heal();
     sites.run_until_ready(20 * SECOND).unwrap();
 }
 
 #[test]
-fn established_member_without_keys_replaces_a_dead_source_after_a_while() {
+fn ready_member_without_keys_replaces_a_dead_source() {
     let mut sites = Sites::new(1, 2, 2, 1.0);
     sites.sim.cut(|from, to| from == 1 || to == 1);
     set(&mut sites.sim, "large", &vec![0; 800_000]);
@@ -291,6 +306,41 @@ fn established_member_without_keys_replaces_a_dead_source_after_a_while() {
     sites.sim.run_for(500 * MILLI);
     sites.sim.crash(0);
     sites.sim.heal();
-    sites.assert_none_is_ready_for(10 * SECOND);
     sites.run_until_ready(30 * SECOND).unwrap();
+}
+
+/// Returns the longest time in which newcomers join 30 members that hold keys, and change a tag each second.
+fn slowest_join(seed: u64, seeds: &[usize]) -> Duration {
+    let mut sim = Sim::formed_cluster(31, SimConfig::new(seed), &Config::lan());
+    (0..100).for_each(|key| set(&mut sim, &format!("key/{key}"), &[0; 100]));
+    sim.crash(30);
+    sim.run_for(20 * SECOND);
+    let mut turn = 0;
+    let mut change_tag = |sim: &mut Sim| {
+        turn += 1;
+        let load = turn.to_string();
+        sim.command(turn % 30, |node, now| node.set_tag(now, "load", &load)).unwrap();
+        sim.run_for(SECOND / 30);
+    };
+    (0..100).for_each(|_| change_tag(&mut sim));
+    let mut join = |index| {
+        let newcomer = sim.add(local(index), Config::lan());
+        sim.set_seeds(newcomer, seeds.iter().copied());
+        let ticks = (1..1_000).find(|_| {
+            change_tag(&mut sim);
+            is_ready(&sim, newcomer)
+        });
+        assert_eq!(sim.node(newcomer).live_peer_count(), index - 1);
+        assert_eq!(sim.node(newcomer).keys().iter().count(), 100);
+        SECOND * ticks.unwrap() / 30
+    };
+    (31..36).map(&mut join).max().unwrap()
+}
+
+#[test]
+fn join_takes_under_a_second_despite_a_dead_seed_and_changing_tags() {
+    for seed in 0..4 {
+        let time = slowest_join(seed, &[30, 0]);
+        assert!(time < SECOND, "{seed}: {time:?}");
+    }
 }

@@ -125,7 +125,8 @@ fn removed_key_stays_removed_when_its_holder_rejoins_through_a_seed_without_keys
 fn first_member_with_keys_gets_ready_and_serves_the_second() {
     let mut sim = cluster(1, &mix(10, 0));
     let first = admit_newcomer(&mut sim);
-    sim.run_until(5 * SECOND, |sim| sim.node(first).keys().is_caught_up()).unwrap();
+    // It founds the store, after the usual delay.
+    sim.run_until(6 * SECOND, |sim| sim.node(first).keys().is_caught_up()).unwrap();
     set(&mut sim, first, "key", "");
     let second = admit_newcomer(&mut sim);
     sim.run_until(5 * SECOND, |sim| sim.node(second).keys().is_caught_up()).unwrap();

@@ -1,0 +1,151 @@
+//! Which seeds are silent, and the calls that let a seed without data find its cluster.
+
+use core::time::Duration;
+
+use super::{Seeds, join_effect};
+use crate::member::{Slot, Table};
+use crate::membership::context::Context;
+use crate::{Address, Config, NodeId, Status};
+
+/// Number of seeds that can have another address than the member behind them.
+const MAX_ALIASES: usize = 64;
+
+/// Mean number of members that call a seed in each interval, in a cluster that has more.
+const CALLERS: usize = 8;
+
+/// Returns the time between two calls of a member without a healthy seed. Five fit into the founding delay.
+pub(crate) fn call_interval(config: &Config) -> Duration {
+    config.join.timeout / 10
+}
+
+impl<A: Address> Seeds<A> {
+    /// Iterates over the seeds and hints, which may repeat.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = &A> {
+        let asked = self.joins.iter().flat_map(|join| &join.seeds);
+        let asked = asked.filter(|seed| !seed.is_forgotten).map(|seed| &seed.address);
+        self.configured.iter().chain(&self.remembered).chain(asked)
+    }
+
+    /// Returns the first match among the [`addresses`](Self::addresses). All searches share this loop, to save flash.
+    pub(super) fn find(&self, is_match: &dyn Fn(&A) -> bool) -> Option<&A> {
+        self.addresses().find(|seed| is_match(seed))
+    }
+
+    fn is_hint(&self, seed: &A) -> bool {
+        self.hints.contains(seed)
+    }
+
+    fn is_awaited(&self, table: &Table<A>, seed: &A) -> bool {
+        // If a peer lists a saved peer as departed, it has outlasted it, and would know if that member had been ready.
+        !self.is_hint(seed) || (self.awaits_hints && table.at_address(seed).next().is_none())
+    }
+
+    /// Returns whether the driver knows of seeds that it cannot name yet.
+    pub(crate) fn are_expected(&self) -> bool {
+        self.unresolved > 0 || self.expects_backends
+    }
+
+    /// Returns whether this node has no seed, not even itself, and waits for no saved peer.
+    pub(crate) fn is_empty(&self, table: &Table<A>) -> bool {
+        let is_seed =
+            |seed: &A| !self.is_hint(seed) || (self.awaits_hints && !self.is_own(table, seed));
+        !self.are_expected() && self.find(&is_seed).is_none()
+    }
+
+    /// Iterates over the awaited seeds behind which no member is live. They may repeat.
+    pub(crate) fn silent<'a>(&'a self, table: &'a Table<A>) -> impl Iterator<Item = &'a A> {
+        self.addresses().filter(|seed| self.is_awaited(table, seed) && self.is_silent(table, seed))
+    }
+
+    pub(super) fn is_silent(&self, table: &Table<A>, seed: &A) -> bool {
+        !self.leads_to(table, seed, &|slot| slot.member.status().is_live())
+    }
+
+    fn is_own(&self, table: &Table<A>, seed: &A) -> bool {
+        self.leads_to(table, seed, &|_| false)
+    }
+
+    /// Returns whether a seed is this node, or a member that matches.
+    fn leads_to(&self, table: &Table<A>, seed: &A, is_match: &dyn Fn(&Slot<A>) -> bool) -> bool {
+        let alias = self.aliases.iter().find(|(alias, _)| alias == seed).map(|(_, id)| id);
+        *seed == table.local_claim().address
+            || alias == Some(&table.local_id())
+            || table.at_address(seed).chain(alias.and_then(|id| table.get(id))).any(is_match)
+    }
+
+    /// Returns whether this node is its own seed, or has none.
+    pub(crate) fn include_this_node(&self, table: &Table<A>) -> bool {
+        self.find(&|seed| !self.is_hint(seed) && self.is_own(table, seed)).is_some()
+            || (!self.are_expected() && self.find(&|seed| !self.is_hint(seed)).is_none())
+    }
+
+    /// Returns whether this node is its own seed, and has heard from most of its configured seeds and from all others.
+    pub(crate) fn has_majority(&self, table: &Table<A>) -> bool {
+        let is_voter = |seed: &A| !self.is_hint(seed) && self.configured.contains(seed);
+        let voters = || self.configured.iter().filter(|seed| !self.is_hint(seed));
+        let silent = voters().filter(|seed| self.is_silent(table, seed)).count() + self.unresolved;
+        self.include_this_node(table)
+            && !self.expects_backends
+            && (silent == 0 || 2 * silent < voters().count() + self.unresolved)
+            && self.silent(table).all(is_voter)
+    }
+
+    /// Records which member has responded at a seed's address.
+    pub(super) fn add_alias(&mut self, seed: A, id: NodeId) {
+        self.aliases.retain(|(alias, _)| *alias != seed);
+        self.aliases.truncate(MAX_ALIASES);
+        self.aliases.insert(0, (seed, id));
+    }
+
+    /// Drops the aliases that are just their member's address, which only its record shows.
+    pub(crate) fn prune_aliases(&mut self, table: &Table<A>) {
+        self.aliases.retain(|(alias, id)| !table.is_live_at(id, alias));
+    }
+
+    /// Drops the seeds that were only kept in case they fell silent.
+    pub(crate) fn on_ready(&mut self, table: &Table<A>) {
+        self.is_ready = true;
+        let mut remembered = core::mem::take(&mut self.remembered);
+        remembered.retain(|seed| self.is_silent(table, seed));
+        self.remembered = remembered;
+    }
+
+    pub(crate) fn on_unready(&mut self) {
+        self.is_ready = false;
+    }
+
+    /// Iterates over the seeds to call if none is healthy. A node without configured seeds falls back on that of its
+    /// last join, for as long as it lists the member there.
+    fn callees<'a>(&'a self, table: &'a Table<A>) -> impl Iterator<Item = &'a A> {
+        let configured = self.configured.iter().filter(|seed| !self.is_hint(seed));
+        let is_needed = |seed: &&A| {
+            configured.clone().next().is_none()
+                && table.at_address(seed).any(|slot| !slot.is_hidden())
+        };
+        let joined = self.joined.as_ref().filter(is_needed);
+        configured.chain(joined)
+    }
+
+    /// Returns whether this node is ready and has seeds, but all are suspect or gone.
+    pub(super) fn lacks_healthy_seed(&self, table: &Table<A>) -> bool {
+        let is_healthy = |seed| self.leads_to(table, seed, &|slot| slot.status() == Status::Up);
+        let mut seeds = self.callees(table).peekable();
+        self.is_ready && (seeds.peek().is_some() || self.unresolved > 0) && !seeds.any(is_healthy)
+    }
+
+    /// Contacts the next seed, if this node is in the sample that does. A seed that has restarted without its data
+    /// would otherwise found a second cluster.
+    pub(super) fn call(&mut self, cx: &mut Context<'_, A>) {
+        if self.rng.below(cx.table.live_count() + 1) >= CALLERS {
+            return;
+        }
+        self.calls = self.calls.wrapping_add(1);
+        let table = cx.table;
+        let seeds = || self.callees(table);
+        let index = self.calls as usize % seeds().count().max(1);
+        if let Some(seed) = seeds().nth(index) {
+            // The seed may only be suspect, so its welcome must not start a catch-up.
+            cx.push(join_effect(seed, self.poll_nonce()));
+        }
+    }
+}
