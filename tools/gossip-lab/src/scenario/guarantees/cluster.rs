@@ -83,10 +83,17 @@ impl Cluster {
         let World { plan, network, .. } = &*self.world;
         let starts = (0..plan.members()).map(|member| plan.start_of(member));
         let faults = plan.faults.iter().flat_map(|fault| [fault.span.start, fault.span.end]);
-        for now in BTreeSet::from_iter(starts.chain(faults)) {
+        for now in BTreeSet::from_iter(starts.chain(faults).chain(plan.bootstrap())) {
             sleep_until(origin + now).await;
             for member in (0..plan.members()).filter(|&member| plan.start_of(member) == now) {
                 self.start(member, None).await;
+            }
+            if plan.bootstrap() == Some(now) {
+                self.running.lock().unwrap()[0]
+                    .as_ref()
+                    .expect("no fault has begun")
+                    .gossip
+                    .bootstrap();
             }
             for fault in plan.faults.iter().filter(|fault| fault.span.start == now) {
                 match &fault.kind {

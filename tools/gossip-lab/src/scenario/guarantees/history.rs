@@ -27,6 +27,8 @@ pub(super) struct Process {
     pub(super) is_restored: bool,
     /// When `ready` succeeded or `is_ready` became true, whichever came first.
     pub(super) ready: Option<Duration>,
+    /// When it had joined or founded the cluster. A lease voter is ready only later, once it votes.
+    pub(super) joined: Option<Duration>,
     pub(super) stopped: Option<(Duration, Stop)>,
     pub(super) seen: Seen,
 }

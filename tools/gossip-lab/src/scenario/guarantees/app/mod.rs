@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use gossip_sim::raw::Random;
 use gossip_tokio::testing::Network;
-use gossip_tokio::{Gossip, Member};
+use gossip_tokio::{Gossip, Member, Readiness};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::history::{History, Process, Seen};
@@ -68,6 +68,7 @@ impl App {
             started: world.now(),
             is_restored,
             ready: None,
+            joined: None,
             stopped: None,
             seen: Seen::default(),
         };
@@ -105,7 +106,12 @@ impl App {
         self.history().processes[self.process].survives()
     }
 
+    fn note_joined(&self) {
+        self.history().processes[self.process].joined.get_or_insert(self.now());
+    }
+
     fn note_ready(&self) {
+        self.note_joined();
         self.history().processes[self.process].ready.get_or_insert(self.now());
     }
 
@@ -113,6 +119,9 @@ impl App {
         while self.is_running() {
             if self.gossip.is_ready() {
                 return self.note_ready();
+            }
+            if self.gossip.read(|node| node.readiness() == Readiness::Ready) {
+                self.note_joined();
             }
             sleep(PROBE_INTERVAL).await;
         }

@@ -91,6 +91,10 @@ pub(super) enum Seeds {
     Shared(usize),
     /// The first of the group names member 0, and each is the seed of this many later ones.
     Chained(usize),
+    /// Member 0 has no seed, and all others name it.
+    FirstHasNone,
+    /// Each names the next of its group, and the last names the first. This is only for founders.
+    Ring,
 }
 
 /// Operations that begin at a fixed rate, whether or not the earlier ones have ended.
@@ -213,12 +217,19 @@ impl Plan {
         let (group, first) = self.group_of(member);
         match group.seeds {
             Seeds::Shared(count) => 0..count.min(self.founders.count),
+            Seeds::FirstHasNone => 0..member.min(1),
+            Seeds::Ring => (member + 1) % group.count..(member + 1) % group.count + 1,
             Seeds::Chained(_) if member == first => 0..1,
             Seeds::Chained(fanout) => {
                 let seed = first + (member - first - 1) / fanout;
                 seed..seed + 1
             }
         }
+    }
+
+    /// Returns when an operator bootstraps member 0, because a dead seed blocks the first start.
+    pub(super) fn bootstrap(&self) -> Option<Duration> {
+        self.founders.dead_seed.map(|_| self.starts_around(0).end + Duration::from_secs(1))
     }
 
     pub(super) fn dead_seed_of(&self, member: usize) -> Option<DeadSeed> {

@@ -13,8 +13,8 @@ use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
 use super::{Check, Run, Verdict};
 
-const READY: &str =
-    "ready completes once the node has joined, converged and received the existing keys.";
+const READY: &str = "ready completes once the node has the members and the existing keys. It is never ready without them while a \
+     ready member is in reach, or a seed is silent.";
 
 const BARRIER: &str = "it completes once three peers (or all, if fewer) have this node's earlier writes, and this \
                        node has theirs. Once one peer acks, it skips unreachable or full peers.";

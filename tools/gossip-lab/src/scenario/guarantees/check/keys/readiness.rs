@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
-use gossip_tokio::files::Snapshot;
-
 use super::model::Model;
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
-use crate::scenario::guarantees::history::{Listed, Process};
-use crate::scenario::guarantees::plan::{LoadKind, Stop};
+use crate::scenario::guarantees::history::Process;
+use crate::scenario::guarantees::plan::{FORMED, LoadKind};
 
-/// The default `join.timeout`, which bounds the wait for a seed that is still joining.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time for which the default settings let an existing cluster find an emptied seed.
+const FOUNDING_DELAY: Duration = Duration::from_secs(5);
+
+/// The number of members that call their seeds in each second, if none of those is healthy.
+const CALLERS: usize = 8;
+
+/// How much later than the node itself an application may learn that it is ready, from its probe.
+const OBSERVATION: Duration = Duration::from_millis(20);
 
 /// The time in which a node must become ready on a healthy network, besides thirty RTTs.
 const PROMPT: Duration = Duration::from_secs(10);
@@ -30,8 +34,29 @@ pub(super) fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
         let established = Vec::from_iter(
             run.processes().filter(|&it| it != process && is_established(run.process(it))),
         );
-        let has_source = established.iter().any(|&it| run.process(it).runs(started, ready));
-        if !has_source || may_start_afresh(run, process, ready, &established) {
+        let holders = Vec::from_iter(
+            established.iter().copied().filter(|&it| run.process(it).runs(started, ready)),
+        );
+        let is_new = |it: &usize| {
+            !established.contains(it)
+                && run.process(*it).stopped.is_none_or(|(at, _)| at >= started)
+        };
+        let has_founded = |it: usize| {
+            let founded = run.process(it).joined.filter(|at| *at <= ready + OBSERVATION);
+            founded.is_some_and(|at| may_found(run, it, at, &holders))
+        };
+        if run.processes().filter(is_new).any(has_founded) {
+            continue;
+        }
+        // After a full restart, no member has all keys, but somebody must have founded the cluster by the rules.
+        let is_full_restart = established.is_empty() && started > FORMED;
+        if is_full_restart {
+            cases.add(Some(format!(
+                "at {ready:?}, {} was ready despite a silent seed",
+                run.name(process)
+            )));
+        }
+        if holders.is_empty() {
             continue;
         }
         let mut existing = 0;
@@ -54,78 +79,114 @@ pub(super) fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
     cases.verdict()
 }
 
-/// Returns whether the seeds of a process allow it to be ready as part of a new cluster.
-fn may_start_afresh(run: &Run<'_>, process: usize, ready: Duration, established: &[usize]) -> bool {
-    let started = run.process(process).started;
-    let joining_seeds = |of: usize| {
-        let seeds = run.plan.seeds_of(run.process(of).member);
-        run.processes().filter(move |&it| {
-            let seed = run.process(it);
-            let is_around =
-                seed.started <= ready && seed.stopped.is_none_or(|(at, _)| at >= started);
-            it != of && seeds.contains(&seed.member) && is_around && !established.contains(&it)
-        })
-    };
-    let mut chain = vec![process];
-    let mut next = 0;
-    while let Some(&link) = chain.get(next) {
-        let new: Vec<_> = joining_seeds(link).filter(|it| !chain.contains(it)).collect();
-        chain.extend(new);
-        next += 1;
+/// Returns whether one of the two exceptions lets a process found a cluster without the keys of the `holders`.
+fn may_found(run: &Run<'_>, founder: usize, at: Duration, holders: &[usize]) -> bool {
+    let is_listed = |it: usize, at| it == founder || run.lists_as_live(founder, it, at);
+    let just_before = at.saturating_sub(2 * OBSERVATION);
+    if holders.iter().any(|&it| is_listed(it, just_before) && is_listed(it, at)) {
+        return false;
     }
-    // A node without other seeds is ready at once, and mutual seeds do not wait for each other.
-    let has_founder = chain.iter().any(|&link| {
-        let member = run.process(link).member;
-        let has_no_seed =
-            run.plan.seeds_of(member) == (member..member + 1) && !has_saved_peers(run, link);
-        has_no_seed || joining_seeds(link).any(|seed| joining_seeds(seed).any(|it| it == link))
-    });
-    // A peer that has never seen the cluster founds a new one after its own timeout, and then admits others.
-    let is_cut_off = |peer: &usize| {
-        let mut seen = run.process(*peer).seen.members.iter().filter(|it| it.at <= ready);
-        !established.contains(peer) && seen.all(|it| !established.contains(&it.process))
+    let has_responded = |seed: usize, since: Duration| {
+        let mut processes = run.processes().filter(|&it| run.process(it).member == seed);
+        processes.any(|it| !holders.contains(&it) && (is_listed(it, since) || is_listed(it, at)))
     };
-    let peers = run.processes().filter(|&it| run.lists_as_live(process, it, ready));
-    let mut waiters = chain.iter().copied().chain(peers.filter(is_cut_off));
-    let has_waited = waiters.any(|it| run.process(it).started + JOIN_TIMEOUT <= ready);
-    let lists_cluster = established.iter().any(|&it| run.lists_as_live(process, it, ready));
-    let may_time_out =
-        (chain.len() > 1 || !lists_cluster) && !has_met_cluster(run, process, ready, established);
-    has_founder || (has_waited && may_time_out)
-}
-
-/// Returns whether a process had time to hear from an established member that still runs when it is ready.
-fn has_met_cluster(run: &Run<'_>, process: usize, ready: Duration, established: &[usize]) -> bool {
-    let changes = run.process(process).seen.members.iter();
-    changes.filter(|it| it.listed == Listed::Live && established.contains(&it.process)).any(|met| {
-        let heard = met.at + JOIN_TIMEOUT / 2;
-        let still_runs = run.process(met.process).runs(met.at, ready);
-        heard <= ready && still_runs && run.is_clear(process, met.process, met.at, heard)
-    })
-}
-
-/// Returns whether a process starts from a snapshot that must name a peer.
-fn has_saved_peers(run: &Run<'_>, process: usize) -> bool {
-    let Some(previous) = run.restored_from(process) else { return false };
-    let saved = match run.process(previous).stopped.expect("it has restarted") {
-        (at, Stop::PowerOff) => at - Snapshot::PERIOD,
-        (at, _) => at,
+    // "Old files": a majority of the seeds has restarted.
+    let member = run.process(founder).member;
+    let responses =
+        run.plan.seeds_of(member).filter(|&seed| has_responded(seed, just_before)).count();
+    if may_restart_alone(run, founder) && is_majority(run, member, responses) {
+        return true;
+    }
+    // "No sign": no member of the founder's group has a silent seed, and no holder has had time to call.
+    let earlier = at.saturating_sub(FOUNDING_DELAY);
+    let has_all_seeds = |it: usize| {
+        let member = run.process(it).member;
+        run.plan.dead_seed_of(member).is_none()
+            && run.plan.seeds_of(member).all(|seed| has_responded(seed, earlier))
     };
-    run.processes().any(|peer| peer != previous && run.lists_as_live(previous, peer, saved))
+    let mut group = run.processes().filter(|&it| is_listed(it, earlier) && is_listed(it, at));
+    run.process(founder).started + FOUNDING_DELAY <= at
+        && group.all(has_all_seeds)
+        && !is_called(run, founder, at, holders)
 }
 
+/// Returns whether a process is its own seed, and has the files of one that may have been ready.
+fn may_restart_alone(run: &Run<'_>, process: usize) -> bool {
+    let member = run.process(process).member;
+    let seeds = run.plan.seeds_of(member);
+    let is_own_seed =
+        seeds.contains(&member) || (seeds.is_empty() && run.plan.dead_seed_of(member).is_none());
+    let mut earlier =
+        std::iter::successors(run.restored_from(process), |&it| run.restored_from(it));
+    is_own_seed && earlier.any(|it| run.process(it).joined.is_some())
+}
+
+fn is_majority(run: &Run<'_>, member: usize, responses: usize) -> bool {
+    let seeds =
+        run.plan.seeds_of(member).len() + usize::from(run.plan.dead_seed_of(member).is_some());
+    seeds == 0 || 2 * responses > seeds
+}
+
+/// Returns whether holders without another seed were in reach of a process during its whole founding delay.
+fn is_called(run: &Run<'_>, process: usize, at: Duration, holders: &[usize]) -> bool {
+    let member = run.process(process).member;
+    let is_caller = |holder: &&usize| {
+        let seeds = run.plan.seeds_of(run.process(**holder).member);
+        seeds.contains(&member)
+            && holders.iter().all(|&it| !seeds.contains(&run.process(it).member))
+            && run.is_clear(**holder, process, at - FOUNDING_DELAY, at)
+    };
+    // In a large cluster, only a sample calls.
+    let callers = holders.iter().filter(is_caller).count();
+    !run.may_back_off(at) && callers * CALLERS >= run.plan.members()
+}
+
+/// A node must become ready if one of the rules applies in the end.
 pub(super) fn ready_completes(run: &Run<'_>) -> Verdict {
-    // "A node that reaches no seed is converged, but not ready", unless a member of the cluster finds it.
-    let finds_cluster = |process: usize| {
-        let Process { member, started, .. } = *run.process(process);
-        let is_seed = |peer: &Process| run.plan.seeds_of(member).contains(&peer.member);
-        let mut peers = run.final_peers(process).map(|it| run.process(it));
-        peers.any(|peer| is_seed(peer) || peer.is_ready_by(started))
+    let must_be_ready = |process: usize| {
+        let group = Vec::from_iter(run.final_peers(process).chain([process]));
+        let responses = |member: usize| {
+            let is_back = |seed: &usize| group.iter().any(|&it| run.process(it).member == *seed);
+            run.plan.seeds_of(member).filter(is_back).count()
+        };
+        let has_all_seeds = |&it: &usize| {
+            let member = run.process(it).member;
+            run.plan.dead_seed_of(member).is_none()
+                && responses(member) == run.plan.seeds_of(member).len()
+        };
+        let has_majority = |&it: &usize| {
+            let member = run.process(it).member;
+            // A power loss may have come before the files had recorded the readiness.
+            let has_saved_readiness =
+                run.restored_from(it).map(|it| run.process(it)).is_some_and(|previous| {
+                    previous
+                        .stopped
+                        .is_some_and(|(at, _)| previous.is_ready_by(at - FOUNDING_DELAY))
+                });
+            may_restart_alone(run, it)
+                && has_saved_readiness
+                && is_majority(run, member, responses(member))
+        };
+        let can_found = group.iter().all(has_all_seeds) || group.iter().any(has_majority);
+        group.iter().any(|&it| run.process(it).ready.is_some())
+            || (can_found && !may_await_the_dead(run, &group))
     };
-    each(run.survivors().filter(|&it| finds_cluster(it)), |process| {
+    each(run.survivors().filter(|&it| must_be_ready(it)), |process| {
         let is_waiting = run.process(process).ready.is_none();
         is_waiting.then(|| format!("{} is not ready at {:?}", run.name(process), run.plan.end()))
     })
+}
+
+/// Returns whether a group may wait for a ready member that has died during an exchange, or for its saved peers.
+fn may_await_the_dead(run: &Run<'_>, group: &[usize]) -> bool {
+    let has_successor =
+        |dead: &Process| run.survivors().any(|it| run.process(it).member == dead.member);
+    let was_source = |dead: &Process| {
+        let has_met = |(at, _)| group.iter().any(|&it| run.process(it).started <= at);
+        dead.ready.is_some() && dead.stopped.is_some_and(has_met) && !has_successor(dead)
+    };
+    let is_alone_with_files = matches!(group, [only] if run.process(*only).is_restored);
+    is_alone_with_files || run.history.processes.iter().any(was_source)
 }
 
 /// Tag changes per second, of all members together, between which the member lists still converge.
@@ -158,9 +219,7 @@ pub(super) fn ready_is_prompt(run: &Run<'_>, examined: Start) -> Verdict {
             Start::Newcomer
         };
         let is_slowed = start != Start::Founder && run.may_back_off(started);
-        // "If only some seeds are down, the node waits for them until `JoinConfig::timeout`."
-        let wait = run.plan.dead_seed_of(member).map_or(Duration::ZERO, |_| JOIN_TIMEOUT);
-        let deadline = group.end + wait + PROMPT + 30 * run.plan.rtt();
+        let deadline = group.end + PROMPT + 30 * run.plan.rtt();
         let until = ready.map_or(deadline, |ready| ready.min(deadline));
         let is_disturbed =
             run.faults_during(group.start.saturating_sub(AFTERMATH), until).next().is_some();

@@ -1,7 +1,5 @@
 //! The checks excuse what the guarantees do, and no more.
 
-use std::time::Duration;
-
 use gossip_tokio::direct::CallError;
 
 use super::samples::{BUSY_CALLS, BUSY_KEYS, CALM, CRASH, FAULTY, KEYS, Sample, load, seconds};
@@ -134,20 +132,17 @@ fn duplicate_call_is_excused_only_beyond_the_window_of_the_callee() {
 }
 
 #[test]
-fn restarted_node_without_seeds_may_be_ready_at_once_only_if_it_saved_no_peer() {
-    let restart_after = |time_with_peers: Duration| {
+fn only_seed_may_be_ready_without_its_callers_only_if_it_has_files() {
+    let restart = |is_restored: bool, delay: u64| {
         verdict("keys/ready-early", &CALM, |history| {
-            let stopped = seconds(50);
-            let first = &mut history.processes[0];
-            first.stopped = Some((stopped, Stop::PowerOff));
-            for change in &mut first.seen.members {
-                change.at = stopped - time_with_peers;
-            }
             let started = seconds(51);
+            let first = &mut history.processes[0];
+            first.stopped = Some((seconds(50), Stop::PowerOff));
             let second = Process {
                 started,
-                is_restored: true,
-                ready: Some(started),
+                is_restored,
+                ready: Some(started + seconds(delay)),
+                joined: Some(started + seconds(delay)),
                 stopped: None,
                 seen: Seen::default(),
                 ..first.clone()
@@ -155,6 +150,7 @@ fn restarted_node_without_seeds_may_be_ready_at_once_only_if_it_saved_no_peer() 
             history.processes.push(second);
         })
     };
-    assert!(restart_after(seconds(1)).is_ok());
-    assert!(restart_after(seconds(10)).is_err());
+    assert!(restart(true, 0).is_ok(), "it has old files");
+    assert!(restart(false, 0).is_err());
+    assert!(restart(false, 5).is_err());
 }

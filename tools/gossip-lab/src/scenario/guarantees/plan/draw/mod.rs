@@ -6,6 +6,7 @@
 mod dice;
 mod faults;
 mod loads;
+mod restarts;
 
 use std::time::Duration;
 
@@ -45,6 +46,9 @@ impl Plan {
             dice.add_faults(&mut plan, outline);
             dice.add_loads(&mut plan, outline);
             if plan.loads.iter().all(|load| plan.cost(load) <= HEAVY_BUDGET) {
+                if outline.subject == Subject::Keys {
+                    dice.vary_restarts(&mut plan);
+                }
                 return plan;
             }
         }
