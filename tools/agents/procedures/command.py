@@ -1,6 +1,7 @@
 """Takes five busy agents through the manual's procedures, and fails if their clients would notice.
 
-It needs the commands openssl and dig. The logs of failed scenarios are kept."""
+It also checks when agents become ready. It needs the commands openssl, dig and nft.
+The logs of failed scenarios are kept."""
 
 import argparse
 import time
@@ -10,6 +11,7 @@ from functools import partial
 from ..testbed.cluster import Setup
 from ..testbed.report import Report
 from ..testbed.scenarios import add_scenario_arguments, run_scenarios
+from . import readiness
 from .controls import controls
 from .deployment import Deployment, deploy
 from .evidence import timestamp
@@ -87,7 +89,7 @@ def rehearse(deployment: Deployment, procedures: Sequence[Callable[[Deployment],
         report.check(evidence.holds(), f"{invariant.__doc__} {evidence}")
 
 
-SCENARIOS = controls, udp, tls, plaintext, stolen_key, scaling
+SCENARIOS = controls, udp, tls, plaintext, stolen_key, scaling, *readiness.SCENARIOS
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -13,8 +13,8 @@ from ..testbed.system import wait_for
 AGENTS = 5
 # The later cycles start from snapshots that also hold the addresses of earlier ones.
 CYCLES = 3
-# Half of the time that an agent would spend on an unresponsive seed.
-READY_SECONDS = 5
+# Less than the founding delay, and than the time that an agent would spend on an unresponsive saved peer.
+READY_SECONDS = 4
 
 
 def scaling(setup: Setup, report: Report) -> None:
@@ -37,7 +37,9 @@ def scaling(setup: Setup, report: Report) -> None:
                     take_over_volume(agent, stopped[index])
                 start = time.monotonic()
                 agent.start_and_wait()
-                slowest = max(slowest, time.monotonic() - start)
+                # The very first start founds the cluster.
+                if keys:
+                    slowest = max(slowest, time.monotonic() - start)
                 if agent.keys() != keys:
                     incomplete.append(agent.name)
                 keys[f"{cycle}-{index}"] = agent.address
