@@ -20,16 +20,18 @@ fn failing_log_ends_all_waiting() {
         },
     ))
     .unwrap();
-    let folder = tempfile::tempdir().unwrap();
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("data");
+    fs::create_dir(&folder).unwrap();
     let start = || {
-        let file = folder.path().join("snapshot");
+        let file = folder.join("snapshot");
         gossip_std_threads::bind("127.0.0.1:0").snapshot(file).start()
     };
     let node = start().unwrap();
     IS_CLOSED.store(true, Ordering::Relaxed);
     assert!(matches!(start(), Err(Error::System(_))));
 
-    // The node warns that it cannot write its snapshot.
-    fs::remove_dir_all(folder.path()).unwrap();
+    // The node warns that it cannot write its snapshot. Unlike a removal, renaming cannot race with a write.
+    fs::rename(&folder, parent.path().join("moved")).unwrap();
     assert_eq!(node.shutdown().wait_timeout(TIMEOUT), Some(()));
 }

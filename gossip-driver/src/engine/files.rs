@@ -41,7 +41,8 @@ impl Engine {
     /// Returns what to write, and where.
     fn next_snapshot(&self) -> Option<(PathBuf, Snapshot)> {
         let state = self.shared.lock();
-        if !state.owns_files() {
+        // A write that begins after the shutdown would overwrite the file of the next generation.
+        if !state.owns_files() || state.driver == DriverState::Stopped {
             return None;
         }
         let writer = state.snapshot_writer.as_ref()?;

@@ -197,6 +197,8 @@ impl Engine {
                 // A log subscriber may panic, which must not leave callers waiting for the shutdown.
                 let _ = catch_unwind(AssertUnwindSafe(save));
                 engine.join_discovery();
+                // No background write may be in progress once the shutdown has completed.
+                let _file_lock = engine.file_lock.lock();
                 engine.end();
             });
         } else {

@@ -167,3 +167,16 @@ fn first_peer_is_saved_at_once() {
     run(&nodes, Duration::from_secs(1));
     assert_eq!(crate::files::Snapshot::load(&path).unwrap().unwrap().members, [nodes[1].0]);
 }
+
+#[test]
+fn write_that_begins_after_the_shutdown_leaves_the_snapshot_alone() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("snapshot");
+    let (_, node) = start(SEED, |builder| builder.snapshot(&file));
+    let engine = node.guard.engine();
+    engine.shared.lock().shut_down_node();
+    engine.end();
+    fs::write(&file, "the next generation").unwrap();
+    engine.save_snapshot();
+    assert_eq!(fs::read(&file).unwrap(), b"the next generation");
+}
