@@ -228,9 +228,10 @@ impl<A: Address> Membership<A> {
         if after == Status::Dead && before != Some(Status::Dead) {
             self.seeds.on_dead(cx.table, &id);
             cx.fail_requests_to(id);
-            if cx.table.live_count() == 0 {
-                self.claim.on_last_peer_dead();
-            }
+        }
+        let is_lost = matches!(after, Status::Suspect | Status::Dead) && before != Some(after);
+        if is_lost && cx.table.live_count() == usize::from(after.is_live()) {
+            self.claim.on_last_peer_lost();
         }
         if should_spread && let Some(round) = round {
             self.spread(id, round, from);

@@ -8,7 +8,7 @@
 //! in ten minutes is refuted immediately, and the n-th after 5 s × 2^n, up to five minutes. A death counts if two live
 //! members (or the only peer) accuse the node, and the node knows that it was slow, paused or cut off in the last
 //! minute. A death does not count if the node learns of it while still isolated, as from its first ack. A node that has
-//! marked its only peer as dead is not isolated, but was just as cut off, so its next death does not count either.
+//! suspected its only peer was just as cut off, so its next death does not count either.
 //!
 //! A node is *unreachable* if it learned of an accusation more than eight probe intervals ago and has since received no
 //! ping other than ping-backs. It learns of suspicions from the acks to its own probes and would otherwise refute them
@@ -81,8 +81,8 @@ impl<A: Address> OwnClaim<A> {
         self.damping.is_unreachable(state)
     }
 
-    /// Handles the death of the last live peer. If a partition caused it, that peer has marked this node as dead too.
-    pub(crate) fn on_last_peer_dead(&mut self) {
+    /// Handles the suspicion or death of the last live peer. If a partition caused it, that peer accuses this node too.
+    pub(crate) fn on_last_peer_lost(&mut self) {
         self.damping.expects_death = true;
     }
 

@@ -424,7 +424,7 @@ fn death_after_losing_the_last_peer_is_no_flap() {
         let mut world = World::new(Config::lan(), peers);
         let mut claim = OwnClaim::new(Instant::ORIGIN, &[1; 32]);
         if has_lost_its_peer {
-            claim.on_last_peer_dead();
+            claim.on_last_peer_lost();
         }
         for _ in 0..5 {
             let mut death = Accusation::anonymous(own(&world), Level::Dead);

@@ -49,10 +49,17 @@ fn stalling_members_cause_no_deaths_of_healthy_ones() {
 
 #[test]
 fn repeated_partitions_of_two_members_heal_without_a_hold_down() {
-    let mut sim = Sim::formed_cluster(2, SimConfig::new(88), &Config::lan());
-    let listed = |sim: &Sim| sim.listed_by(0) + sim.listed_by(1);
     // The number of partitions that end with no, one and two verdicts.
     let mut partitions = [0; 3];
+    for seed in 80..100 {
+        partition_two_members_repeatedly(seed, &mut partitions);
+    }
+    assert!(partitions.iter().all(|&count| count >= 40), "{partitions:?}");
+}
+
+fn partition_two_members_repeatedly(seed: u64, partitions: &mut [usize; 3]) {
+    let mut sim = Sim::formed_cluster(2, SimConfig::new(seed), &Config::lan());
+    let listed = |sim: &Sim| sim.listed_by(0) + sim.listed_by(1);
     for millis in (3_000..7_000).step_by(50) {
         sim.cut(|_, _| true);
         sim.run_for(Duration::from_millis(millis));
@@ -60,9 +67,8 @@ fn repeated_partitions_of_two_members_heal_without_a_hold_down() {
         sim.heal();
         // The shortest hold-down is 20 s.
         sim.run_for(15 * SECOND);
-        assert_eq!(listed(&sim), 2, "after a partition of {millis} ms");
+        assert_eq!(listed(&sim), 2, "seed {seed}, after a partition of {millis} ms");
     }
-    assert!(partitions.iter().all(|&count| count >= 4), "{partitions:?}");
 }
 
 /// An address that no node has.
