@@ -3,11 +3,7 @@
 use super::Report;
 
 /// The checks that the product still breaks, each with the number of the gate's runs in which it may fail.
-pub(super) const FAILING: &[(&str, usize)] = &[
-    ("keys/expiry-after-slow-transfer", 6),
-    // Without UDP, calls that overload the holder's link stall the stream that carries its renewals.
-    ("leases/loss-without-udp", 1),
-];
+pub(super) const FAILING: &[(&str, usize)] = &[("keys/expiry-after-slow-transfer", 6)];
 
 /// The runs in which each check must apply.
 const MIN_APPLIED: usize = 10;

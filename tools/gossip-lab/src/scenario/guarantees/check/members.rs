@@ -235,6 +235,9 @@ fn tags_spread_again(run: &Run<'_>) -> Verdict {
     latency_recovers(run, samples.filter(|it| run.process(it.to).is_ready_by(it.begun)))
 }
 
+/// The most that a member without a live seed may spend on its one call per second.
+const CALL_BYTES: f64 = 600.0;
+
 /// Compares the first half minute at rest with the ten seconds before the first step.
 fn traffic_recovers(run: &Run<'_>) -> Verdict {
     // A waiter for a lease without a quorum is still load.
@@ -243,26 +246,28 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
         return Ok(0);
     }
     let rest = run.plan.rest();
-    // So is a newcomer that polls its peers for the keys of a dead member.
-    if run.survivors().any(|it| awaits_dead_member(run, it, rest)) {
+    // So is a node that waits for a silent seed or a dead member, and polls its peers meanwhile.
+    if run.survivors().any(|it| !run.process(it).is_ready_by(rest)) {
         return Ok(0);
     }
+    let callers = run.survivors().filter(|&it| has_lost_its_seeds(run, it)).count();
+    let calls = CALL_BYTES * callers as f64 / run.survivors().count().max(1) as f64;
     let idle = bytes_per_second(run, FORMED - Duration::from_secs(10), FORMED);
     let last = bytes_per_second(run, rest, rest + Duration::from_secs(30));
     each(idle.zip(last), |(idle, last)| {
         // Retries of dead members and comparisons of topics add to an idle node's pings.
-        (last > 3.0 * idle).then(|| {
+        (last > 3.0 * idle + calls).then(|| {
             format!("from {rest:?} on, a node sent {last:.0} B/s, and at first {idle:.0} B/s")
         })
     })
 }
 
-/// Returns whether a process is not ready, and lists an established member as dead.
-fn awaits_dead_member(run: &Run<'_>, process: usize, at: Duration) -> bool {
-    let mut established = run.processes().filter(|&it| run.process(it).is_ready_by(at));
-    let is_dead =
-        |it| run.deaths(process, it).next().is_some() && !run.lists_as_live(process, it, at);
-    !run.process(process).is_ready_by(at) && established.any(is_dead)
+/// Returns whether a process has seeds, but none of them runs in the end.
+fn has_lost_its_seeds(run: &Run<'_>, process: usize) -> bool {
+    let member = run.process(process).member;
+    let seeds = run.plan.seeds_of(member);
+    let has_seeds = !seeds.is_empty() || run.plan.dead_seed_of(member).is_some();
+    has_seeds && !run.survivors().any(|it| seeds.contains(&run.process(it).member))
 }
 
 /// Returns the mean traffic of the processes that run during this time and have a peer.
