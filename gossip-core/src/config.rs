@@ -564,7 +564,7 @@ impl Config {
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 20 to 150 ms:
     ///
     /// - in a cluster of 5: median 17.6 s, worst 28.9 s;
-    /// - in a cluster of 20: median 17.2 s, worst 27.0 s.
+    /// - in a cluster of 20: median 17.1 s, worst 26.4 s.
     #[must_use]
     pub const fn wan() -> Self {
         let mut config = Self::lan();

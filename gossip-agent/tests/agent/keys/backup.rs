@@ -234,10 +234,13 @@ fn agent_that_is_not_ready_is_refused() {
     std::fs::write(&path, STORED).unwrap();
     for command in ["export", "import"] {
         let (status, text) = new.run(&["kv", command, path.to_str().unwrap()]);
-        assert!(status == 1 && text.contains("that the agent is ready"), "{status}: {text}");
+        assert!(
+            status == 1 && text.contains("the agent is not ready: no other member"),
+            "{status}: {text}"
+        );
     }
     assert_eq!(new.file("export.json"), STORED);
-    assert_eq!(new.get("/v1/kv"), json!([]));
+    assert_eq!(new.get("/v1/kv?stale=true"), json!([]));
 }
 
 /// Runs a command on a copy of the stored file, against a mock agent that is ready and otherwise sends one response.

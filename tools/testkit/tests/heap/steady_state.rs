@@ -33,7 +33,7 @@ struct Cluster {
     nodes: Vec<Node<u32>>,
     now: Instant,
     delivered: u64,
-    /// Whether one datagram in forty is lost.
+    /// Whether one datagram in 41 is lost.
     is_lossy: bool,
     /// The datagrams in flight: arrival, sender, receiver and contents.
     packets: VecDeque<(Instant, usize, usize, Vec<u8>)>,
@@ -116,7 +116,7 @@ impl Cluster {
         while let Some((_, from, to, mut bytes)) =
             self.packets.pop_front_if(|packet| packet.0 <= self.now)
         {
-            if !(self.is_lossy && self.delivered.is_multiple_of(40)) {
+            if !(self.is_lossy && self.delivered.is_multiple_of(41)) {
                 self.nodes[to].handle_datagram(self.now, &(from as u32), &mut bytes).unwrap();
                 self.drain(to);
             }

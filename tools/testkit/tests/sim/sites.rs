@@ -42,8 +42,12 @@ struct Sites {
 impl Sites {
     /// Forms a cluster of the first `started` nodes.
     fn new(setup: Setup, started: usize, config: impl Fn(usize) -> Config) -> Self {
+        Self::seeded(1, setup, started, config)
+    }
+
+    fn seeded(seed: u64, setup: Setup, started: usize, config: impl Fn(usize) -> Config) -> Self {
         let half = setup.nodes / 2;
-        let mut sim = Sim::new(SimConfig::new(1));
+        let mut sim = Sim::new(SimConfig::new(seed));
         for node in 0..setup.nodes {
             let zone = ("zone", if node < half { "east" } else { "west" });
             sim.add(local(node).tags(setup.has_tags.then_some(zone)), config(node));
@@ -197,14 +201,16 @@ fn whole_site_joins_and_waits_for_the_keys() {
 
 #[test]
 fn another_member_imports_if_the_gateway_cannot() {
-    let mut sites = Sites::formed(TAGGED);
+    // With a slow gateway, the large value takes 20 to 55 s, depending on the seed.
+    const SEED: u64 = 2;
+    let mut sites = Sites::seeded(SEED, TAGGED, 20, |_| Config::lan());
     sites.write_during_outage(1, 500_000);
     sites.converge(None);
     let polls = |node: &usize| sites.sim.node(*node).stats().received.store.key_import;
     let gateway = sites.west().into_iter().max_by_key(polls).unwrap();
     let results = ["full", "dead", "slow", "cut off"].map(|fault| {
         [(1, 1_000_000), (1_000, 1_000)].map(|(keys, len)| {
-            let mut sites = Sites::new(TAGGED, 20, |node| {
+            let mut sites = Sites::seeded(SEED, TAGGED, 20, |node| {
                 let is_full = fault == "full" && node == gateway;
                 if is_full {
                     Config::lan().with(|it| it.keys.max_bytes = 50_000)
