@@ -6,7 +6,7 @@ use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 
 use crate::data_dir::{Home, data_dir, stop};
-use crate::keyring::{add, id, key, reload, seal, write_keys};
+use crate::keyring::{add, id, key, reload, seal, until_missing_on, write_keys};
 use crate::running::{Agent, host, outcome, wait_for, write_settings};
 
 const KEY_FILE: &str = "--key-file=keys";
@@ -129,6 +129,7 @@ fn removed_key_and_refused_reload_admit_no_other_cluster() {
     let keys = home.dir.path().join("keys");
     let _peer = Agent::start("peer", &["--key-file", keys.to_str().unwrap(), "--join", &home.bind]);
     agent.until("up", 2);
+    until_missing_on(&agent, &[]);
     seal(&agent, &["remove", &id('b')]);
     assert_eq!(reload(&agent, "x").0, 1);
     stop(agent);

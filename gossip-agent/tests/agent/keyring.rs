@@ -75,7 +75,7 @@ fn keyring(agent: &Agent) -> String {
 }
 
 /// Waits until exactly these members lack the agent's newest key.
-fn until_missing_on(agent: &Agent, names: &[&str]) {
+pub(crate) fn until_missing_on(agent: &Agent, names: &[&str]) {
     let missing = || agent.get("/v1/seal")["keys"][1]["missing"].take();
     wait_for("the announcements", || (missing() == json!(names)).then_some(()));
 }
