@@ -16,6 +16,7 @@ pub mod forge;
 #[cfg(feature = "fuzz")]
 pub mod fuzz;
 pub mod liar;
+pub mod loss;
 pub mod namespace;
 pub mod net;
 pub mod populate;

@@ -18,7 +18,8 @@ use super::edits;
 use crate::choices::Choices;
 use crate::driven::Input;
 use crate::forge::{BATCHED, kind, messages};
-use crate::net::{Loss, Net, id};
+use crate::loss::Loss;
+use crate::net::{Net, id};
 
 const HOSTS: usize = 4;
 const ZONES: [&str; HOSTS] = ["east", "west", "west", "west"];

@@ -17,7 +17,8 @@ use super::edits::{self, EXTREMES};
 use crate::choices::Choices;
 use crate::driven::Input;
 use crate::forge::{kind, put_varint};
-use crate::net::{Loss, Net};
+use crate::loss::Loss;
+use crate::net::Net;
 
 const HOSTS: usize = 4;
 const VOTERS: usize = 3;

@@ -10,7 +10,8 @@ use gossip_core::{Config, Instant, Node, Scope, Stats, Tags};
 
 use crate::driven::Input;
 use crate::forge::{Forge, KeyRecord, Writer};
-use crate::net::{CLUSTER, Loss, Net, id};
+use crate::loss::Loss;
+use crate::net::{CLUSTER, Net, id};
 
 /// Number of hosts.
 const HOSTS: usize = 3;

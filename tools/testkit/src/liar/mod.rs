@@ -10,7 +10,8 @@ use gossip_core::{Config, Epoch, Member, NodeId, Stats};
 use crate::choices::Choices;
 use crate::driven::Input;
 use crate::forge::{Forge, kind, messages, put_message};
-use crate::net::{CLUSTER, Loss, Net, Packet, PendingRequest, id};
+use crate::loss::Loss;
+use crate::net::{CLUSTER, Net, Packet, PendingRequest, id};
 use lie::{LIARS, Truth};
 
 /// Number of datagrams that the liar remembers.

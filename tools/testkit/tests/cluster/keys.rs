@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Config, Event, KeyEvent, Node, NodeId, Scope, Status};
 use testkit::driven::Input;
-use testkit::net::{Loss, Net, id};
+use testkit::loss::Loss;
+use testkit::net::{Net, id};
 
 const OWN: Scope = Scope::Own;
 const SHARED: Scope = Scope::Shared;

@@ -12,7 +12,8 @@ use self::history::{History, Message};
 use super::bounds;
 use super::prepared::Prepared;
 use crate::driven::Input;
-use crate::net::{Loss, Net, Packet, id};
+use crate::loss::Loss;
+use crate::net::{Net, Packet, id};
 
 /// Number of hosts. The last joins late.
 pub(super) const HOSTS: usize = 5;
