@@ -166,7 +166,7 @@ fn wait(host: &mut Driven, mut now: Instant, count: u8) -> Instant {
 }
 
 /// Returns inputs that reach deep states: the packets that really followed a checkpoint, packets from an unknown
-/// sender, broadcasts, retries and referrals.
+/// sender, broadcasts, retries and welcomes.
 pub fn seeds() -> impl Iterator<Item = Vec<u8>> {
     // The strides are odd, so that they reach every recording.
     let genuine = CHOICES.step_by(3).map(genuine);
@@ -174,7 +174,7 @@ pub fn seeds() -> impl Iterator<Item = Vec<u8>> {
         .chain(CHOICES.step_by(17).map(from_unknown_node))
         .chain(CHOICES.step_by(29).map(published))
         .chain(CHOICES.step_by(61).map(retried))
-        .chain(CHOICES.step_by(5).take(4).map(referred))
+        .chain(CHOICES.step_by(5).take(4).map(welcomed))
 }
 
 fn genuine(choice: u8) -> Vec<u8> {
@@ -272,17 +272,15 @@ fn retried(choice: u8) -> Vec<u8> {
     seed
 }
 
-/// Returns an input in which members reply to a join through a load balancer, and each refers to the next.
-fn referred(choice: u8) -> Vec<u8> {
+/// Returns an input in which members that are not ready reply to a join through a load balancer.
+fn welcomed(choice: u8) -> Vec<u8> {
     const SEARCHING: u8 = 1;
     const WAITING: u8 = 2;
-    let forge = Forge::new(CLUSTER);
     let mut seed = vec![choice];
     for (member, status) in [(1, SEARCHING), (2, WAITING)] {
         let nonce = [0; 4];
         let admitted = 1;
-        let referral = forge.short(id(member + 1)).to_le_bytes();
-        let body = [&nonce[..], &id(member).0, &[admitted, status], &referral].concat();
+        let body = [&nonce[..], &id(member).0, &[admitted, status]].concat();
         let mut messages = Vec::new();
         put_message(&mut messages, kind::WELCOME, &body);
         seed.extend(encode(REPLY, member as u8, 0, &messages));
