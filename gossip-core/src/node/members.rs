@@ -80,7 +80,8 @@ impl<A: Address> Node<A> {
     /// Makes this node [ready](Self::readiness) without its silent seeds, and without the founding delay.
     ///
     /// A node without peers is ready at once. Any other first fetches the keys of its live peers, for at most half of
-    /// [`JoinConfig::timeout`](crate::JoinConfig::timeout), or joins a ready one as usual. The other newcomers follow.
+    /// [`JoinConfig::timeout`](crate::JoinConfig::timeout), and the other newcomers follow. If a peer is ready, the
+    /// node joins it as usual, and the call has no further effect.
     ///
     /// Call this only if you know that no silent seed leads to a cluster, or accept starting without its keys. Never
     /// call it at every start, except in a test.

@@ -34,6 +34,9 @@ pub use self::joins::SeedOutcome;
 /// changes with each lookup, or the other side of a partition.
 const REFRESH_INTERVALS: u32 = 8;
 
+/// Number of waiting members that resolve their names at the full rate. A larger group shares that rate.
+const RESOLVERS: usize = 8;
+
 /// The seeds, with the addresses of their last resolution.
 #[derive(Default)]
 pub(crate) struct Seeds {
@@ -256,13 +259,15 @@ impl Seeds {
 
     /// Takes the names to resolve now. Those without another live member at their addresses are
     /// resolved at each interval, and the others after [`REFRESH_INTERVALS`] intervals. A node that has yet to find its
-    /// cluster resolves all names several times in each founding delay.
+    /// cluster resolves all names several times in each founding delay, or shares that work with its peers.
     pub(crate) fn take_names(&mut self, now: Instant, node: &Node) -> Vec<String> {
+        let join = &node.config().join;
         if node.readiness() != Readiness::Ready && !node.is_admitted() {
-            return self.take_due(now, node.config().join.timeout / 10, |_| false);
+            let groups = 1 + (node.live_peer_count() / RESOLVERS) as u32;
+            return self.take_due(now, join.timeout.min(join.timeout / 10 * groups), |_| false);
         }
         let live = LazyCell::new(|| live_peers(node));
-        self.take_due(now, node.config().join.reconnect_interval, |address| live.contains(address))
+        self.take_due(now, join.reconnect_interval, |address| live.contains(address))
     }
 
     /// Takes the names that are due for a refresh, or that have no address for which `serves` returns `true`. Checks

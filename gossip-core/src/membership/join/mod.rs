@@ -6,7 +6,7 @@
 //!
 //! Afterwards, every `join.reconnect_interval`, the node contacts one dead member or one seed whose address has no live
 //! member. Both sides of a partition do this, and the first reply reunites them. A node that is not ready, or has
-//! no [healthy seed](silence), tries more often.
+//! [lost a seed](silence), tries more often.
 
 pub(crate) mod encode;
 mod handle;
@@ -19,6 +19,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use message::Welcome;
+use silence::CALLERS;
 pub(crate) use silence::call_interval;
 
 use super::context::{Context, State};
@@ -74,9 +75,9 @@ pub(crate) struct Seeds<A> {
     /// Whether a ready member has admitted this node.
     pub(crate) is_admitted: bool,
     is_ready: bool,
-    /// Number of calls to a seed, for lack of a healthy one. It wraps.
+    /// Number of calls to lost seeds. It wraps.
     pub(crate) calls: u32,
-    /// When to make the next call, unless a seed was healthy at the last timeout.
+    /// When to make the next call, if a seed was lost at the last timeout.
     next_call: Option<Instant>,
     next_reconnect: Instant,
 }
@@ -359,11 +360,7 @@ impl<A: Address> Seeds<A> {
         let cx = &mut state.cx();
         self.try_joins(cx);
         if self.next_call.is_none_or(|at| at <= cx.now) {
-            self.next_call = None;
-            if self.lacks_healthy_seed(cx.table) {
-                self.next_call = Some(cx.now + call_interval(cx.config));
-                self.call(cx);
-            }
+            self.next_call = self.call(cx).then(|| cx.now + call_interval(cx.config));
         }
         if self.next_reconnect <= cx.now {
             let mut interval = self.retry_interval(cx);
@@ -384,7 +381,9 @@ impl<A: Address> Seeds<A> {
     /// Returns the time between two attempts.
     fn retry_interval(&self, cx: &Context<'_, A>) -> Duration {
         let interval = cx.config.join.reconnect_interval;
-        let urgent = interval.min(cx.config.detector.probe_interval);
+        // The members of a large group wait for the same seeds, so they share the attempts.
+        let groups = 1 + cx.table.live_count() / CALLERS;
+        let urgent = interval.min(cx.config.detector.probe_interval * groups as u32);
         if self.is_urgent(cx.table) { urgent } else { interval }
     }
 }

@@ -1,5 +1,6 @@
 //! Which seeds are silent, and the calls that let a seed without data find its cluster.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{Seeds, join_effect};
@@ -11,9 +12,9 @@ use crate::{Address, Config, NodeId, Status};
 const MAX_ALIASES: usize = 64;
 
 /// Mean number of members that call a seed in each interval, in a cluster that has more.
-const CALLERS: usize = 8;
+pub(super) const CALLERS: usize = 8;
 
-/// Returns the time between two calls of a member without a healthy seed. Five fit into the founding delay.
+/// Returns the time between two calls of a member that has lost a seed. Five fit into the founding delay.
 pub(crate) fn call_interval(config: &Config) -> Duration {
     config.join.timeout / 10
 }
@@ -90,6 +91,14 @@ impl<A: Address> Seeds<A> {
             && self.silent(table).all(is_voter)
     }
 
+    /// Returns the number of configured seeds that are live members with a lower id than this node.
+    pub(crate) fn rank(&self, table: &Table<A>) -> u32 {
+        let is_lower =
+            |slot: &Slot<A>| slot.member.status().is_live() && slot.member.id < table.local_id();
+        let seeds = self.callable(table).filter(|seed| !self.is_own(table, seed));
+        seeds.filter(|seed| self.leads_to(table, seed, &is_lower)).count() as u32
+    }
+
     /// Records which member has responded at a seed's address.
     pub(super) fn add_alias(&mut self, seed: A, id: NodeId) {
         self.aliases.retain(|(alias, _)| *alias != seed);
@@ -114,38 +123,48 @@ impl<A: Address> Seeds<A> {
         self.is_ready = false;
     }
 
-    /// Iterates over the seeds to call if none is healthy. A node without configured seeds falls back on that of its
-    /// last join, for as long as it lists the member there.
-    fn callees<'a>(&'a self, table: &'a Table<A>) -> impl Iterator<Item = &'a A> {
+    /// Iterates over the seeds that this node may call. A node without configured seeds falls back on that of its last
+    /// join, for as long as it lists the member there.
+    fn callable<'a>(&'a self, table: &'a Table<A>) -> impl Iterator<Item = &'a A> {
         let configured = self.configured.iter().filter(|seed| !self.is_hint(seed));
-        let is_needed = |seed: &&A| {
-            configured.clone().next().is_none()
-                && table.at_address(seed).any(|slot| !slot.is_hidden())
-        };
+        let is_needed = |seed: &&A| configured.clone().next().is_none() && is_listed(table, seed);
         let joined = self.joined.as_ref().filter(is_needed);
         configured.chain(joined)
     }
 
-    /// Returns whether this node is ready and has seeds, but all are suspect or gone.
-    pub(super) fn lacks_healthy_seed(&self, table: &Table<A>) -> bool {
+    /// Returns the seeds to call, or `None` if no call is due. There may be only names that have yet to resolve.
+    ///
+    /// A healthy seed does not make the calls to a lost one redundant, because that may not name it in turn. But an
+    /// address without a listed member may then just be another one of a healthy seed.
+    fn callees<'a>(&'a self, table: &'a Table<A>) -> Option<Vec<&'a A>> {
+        if !self.is_ready {
+            return None;
+        }
         let is_healthy = |seed| self.leads_to(table, seed, &|slot| slot.status() == Status::Up);
-        let mut seeds = self.callees(table).peekable();
-        self.is_ready && (seeds.peek().is_some() || self.unresolved > 0) && !seeds.any(is_healthy)
+        let has_healthy = self.callable(table).any(is_healthy);
+        let is_lost = |seed: &&'a A| !is_healthy(seed) && (!has_healthy || is_listed(table, seed));
+        let lost = Vec::from_iter(self.callable(table).filter(is_lost));
+        (!lost.is_empty() || (!has_healthy && self.unresolved > 0)).then_some(lost)
     }
 
-    /// Contacts the next seed, if this node is in the sample that does. A seed that has restarted without its data
-    /// would otherwise found a second cluster.
-    pub(super) fn call(&mut self, cx: &mut Context<'_, A>) {
+    /// Contacts the next lost seed, if this node is in the sample that does. A seed that has restarted without its data
+    /// would otherwise found a second cluster. Returns whether any is lost.
+    pub(super) fn call(&mut self, cx: &mut Context<'_, A>) -> bool {
+        let Some(callees) = self.callees(cx.table) else { return false };
+        let seed = callees.get(self.calls as usize % callees.len().max(1)).copied().cloned();
         if self.rng.below(cx.table.live_count() + 1) >= CALLERS {
-            return;
+            return true;
         }
         self.calls = self.calls.wrapping_add(1);
-        let table = cx.table;
-        let seeds = || self.callees(table);
-        let index = self.calls as usize % seeds().count().max(1);
-        if let Some(seed) = seeds().nth(index) {
+        if let Some(seed) = &seed {
             // The seed may only be suspect, so its welcome must not start a catch-up.
             cx.push(join_effect(seed, self.poll_nonce()));
         }
+        true
     }
+}
+
+/// Returns whether the table lists a member at an address, in any status.
+fn is_listed<A: Address>(table: &Table<A>, address: &A) -> bool {
+    table.at_address(address).any(|slot| !slot.is_hidden())
 }

@@ -54,6 +54,8 @@ pub(super) struct Search {
     hints_until: Option<Instant>,
     /// After a bootstrap, the time at which the node stops waiting for members that are not ready.
     forced_until: Option<Instant>,
+    /// Since when the rule for a restart lets this node found the cluster.
+    restartable_since: Option<Instant>,
     /// The latest member that has turned out to be ready. It may have died since.
     source: Option<Source>,
     has_members: bool,
@@ -82,6 +84,7 @@ impl Search {
             is_slow: false,
             hints_until: None,
             forced_until: None,
+            restartable_since: None,
             source: None,
             has_members: false,
             exchange: None,
@@ -186,7 +189,7 @@ impl Search {
         }
         let source = self.source.map(|source| source.id);
         let readiness = match source.filter(|id| is_present(cx.table, id)) {
-            Some(source) => self.await_source(cx, source),
+            Some(source) => self.await_source(source),
             None => match self.found(cx, seeds, was_ready) {
                 Some(cause) => Readiness::Searching(cause),
                 None => return true,
@@ -209,10 +212,11 @@ impl Search {
         false
     }
 
-    fn await_source<A>(&mut self, cx: &Context<'_, A>, source: NodeId) -> Readiness {
-        // Both timers start anew if the source goes.
-        self.forced_until = self.forced_until.map(|_| cx.now + founding_delay(cx.config));
+    fn await_source(&mut self, source: NodeId) -> Readiness {
+        // A bootstrap assumes that no cluster is in reach.
+        self.forced_until = None;
         self.status = JoinStatus::Waiting;
+        // The delay starts anew if the source goes.
         self.delayed_until = None;
         self.is_slow = true;
         self.overrides = false;
@@ -235,7 +239,10 @@ impl Search {
         }
         let own_cause = self.review_seeds(cx, seeds);
         let is_restart = was_ready && self.source.is_none() && seeds.has_majority(cx.table);
-        self.overrides = is_restart || self.forced_until.is_some();
+        self.restartable_since = is_restart.then(|| self.restartable_since.unwrap_or(cx.now));
+        // If all seeds polled all members, the cost would be quadratic. Those without files miss their turn.
+        let is_turn = |since| since + cx.timing.probe_timeout() * seeds.rank(cx.table) <= cx.now;
+        self.overrides = self.restartable_since.is_some_and(is_turn) || self.forced_until.is_some();
         let objection = || own_cause.or(self.objector.map(SearchCause::WaitingMember));
         let cause = if self.overrides {
             None

@@ -1,10 +1,12 @@
 //! When nodes without a ready member found a cluster, and when they must not.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use gossip_core::{Config, Readiness, Scope, SearchCause};
-use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
+use gossip_sim::{Fault, Latency, Network, Place, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);
 const DELAY: Duration = Duration::from_secs(5);
@@ -239,6 +241,31 @@ fn members_call_the_seed_of_their_join_if_they_have_no_other() {
 }
 
 #[test]
+fn members_with_a_healthy_seed_call_one_that_names_nobody() {
+    for seed in 0..16 {
+        let mut sim = nodes(3, seed);
+        (1..3).for_each(|node| sim.set_seeds(node, 0..3));
+        sim.bootstrap(0);
+        set(&mut sim, 0, "limit");
+        sim.run_for(DELAY);
+        sim.crash(0);
+        sim.run_for(LONG + seed as u32 * SECOND);
+        sim.restart(0);
+        assert!(time_to_ready(&mut sim, 0..1, 1) < DELAY / 2, "{seed}");
+    }
+}
+
+#[test]
+fn members_with_a_healthy_seed_do_not_call_an_address_without_a_member() {
+    let mut sim = nodes(3, 1);
+    sim.crash(2);
+    (0..2).for_each(|node| sim.set_seeds(node, 0..3));
+    sim.bootstrap(0);
+    sim.run_for(LONG);
+    assert_eq!([0, 1].map(|node| sim.node(node).seed_calls()), [0, 0]);
+}
+
+#[test]
 fn late_name_restarts_the_delay() {
     let mut sim = nodes(1, 1);
     sim.command(0, |node, _| node.expect_seeds(true));
@@ -277,6 +304,40 @@ fn only_a_few_members_of_a_large_cluster_call_a_dead_seed() {
     sim.crash(0);
     sim.run_for(60 * SECOND);
     assert!((6 * 60..10 * 60).contains(&calls(&sim)), "{}", calls(&sim));
+}
+
+#[test]
+fn large_group_that_waits_for_a_dead_seed_slows_its_retries() {
+    let mut sim = nodes(81, 1);
+    sim.crash(0);
+    (1..81).for_each(|node| sim.set_seeds(node, [0, 1]));
+    sim.run_for(LONG);
+    let retries = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&retries);
+    sim.tap(move |packet| {
+        counter.fetch_add((packet.place == Place::NobodyThere).into(), Ordering::Relaxed);
+    });
+    sim.run_for(100 * SECOND);
+    let per_second = retries.load(Ordering::Relaxed) / 100;
+    assert!((4..16).contains(&per_second), "{per_second}");
+}
+
+#[test]
+fn one_seed_polls_the_others_after_a_full_restart() {
+    for without_files in [0, 2] {
+        let mut sim = nodes(60, 1);
+        for node in 0..60 {
+            sim.set_seeds(node, 0..60);
+        }
+        for node in without_files..60 {
+            sim.command(node, |node, now| node.restore_readiness(now, false));
+        }
+        let first_contacts = 60 * 59;
+        assert!(time_to_ready(&mut sim, 0..60, 0) < DELAY);
+        let joins = (0..60).map(|node| sim.node(node).stats().sent.join.join);
+        let polls = joins.sum::<u64>() - first_contacts;
+        assert!(polls < 60 * 15, "{polls}");
+    }
 }
 
 /// Returns five nodes with the seeds 0 to 2 and a key each, as after a restart from files. Only `running` are up.

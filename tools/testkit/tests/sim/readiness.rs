@@ -143,6 +143,18 @@ fn dead_source_blocks_readiness_until_it_is_forgotten() {
 }
 
 #[test]
+fn bootstrap_during_a_transfer_does_not_override_a_later_death_of_the_source() {
+    let mut sites = Sites::new(1, 1, 2, 10.0).with_keys(100, 15_000);
+    sites.join(0..1);
+    sites.sim.run_for(500 * MILLI);
+    sites.sim.bootstrap(1);
+    sites.sim.crash(0);
+    sites.assert_none_is_ready_for(60 * SECOND);
+    sites.sim.bootstrap(1);
+    sites.sim.run_until(10 * SECOND, |sim| is_ready(sim, 1)).unwrap();
+}
+
+#[test]
 fn newcomers_take_over_from_a_source_that_leaves() {
     let mut sites = Sites::new(1, 1, 4, 10.0).with_keys(100, 15_000);
     sites.join(0..1);

@@ -235,8 +235,11 @@ fn tags_spread_again(run: &Run<'_>) -> Verdict {
     latency_recovers(run, samples.filter(|it| run.process(it.to).is_ready_by(it.begun)))
 }
 
-/// The most that a member without a live seed may spend on its one call per second.
+/// The most that a member that has lost a seed may spend on its one call per second.
 const CALL_BYTES: f64 = 600.0;
+
+/// The same for a member that is not ready, which retries its seeds, polls two peers and answers their polls.
+const SEARCH_BYTES: f64 = 4_000.0;
 
 /// Compares the first half minute at rest with the ten seconds before the first step.
 fn traffic_recovers(run: &Run<'_>) -> Verdict {
@@ -246,12 +249,16 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
         return Ok(0);
     }
     let rest = run.plan.rest();
-    // So is a node that waits for a silent seed or a dead member, and polls its peers meanwhile.
-    if run.survivors().any(|it| !run.process(it).is_ready_by(rest)) {
-        return Ok(0);
-    }
-    let callers = run.survivors().filter(|&it| has_lost_its_seeds(run, it)).count();
-    let calls = CALL_BYTES * callers as f64 / run.survivors().count().max(1) as f64;
+    let allowance = |process| {
+        if !run.process(process).is_ready_by(rest) {
+            SEARCH_BYTES
+        } else if has_lost_a_seed(run, process) {
+            CALL_BYTES
+        } else {
+            0.0
+        }
+    };
+    let calls = run.survivors().map(allowance).sum::<f64>() / run.survivors().count().max(1) as f64;
     let idle = bytes_per_second(run, FORMED - Duration::from_secs(10), FORMED);
     let last = bytes_per_second(run, rest, rest + Duration::from_secs(30));
     each(idle.zip(last), |(idle, last)| {
@@ -262,12 +269,12 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Returns whether a process has seeds, but none of them runs in the end.
-fn has_lost_its_seeds(run: &Run<'_>, process: usize) -> bool {
+/// Returns whether a member among the seeds of a process does not run in the end, or it has only a dead seed.
+fn has_lost_a_seed(run: &Run<'_>, process: usize) -> bool {
     let member = run.process(process).member;
-    let seeds = run.plan.seeds_of(member);
-    let has_seeds = !seeds.is_empty() || run.plan.dead_seed_of(member).is_some();
-    has_seeds && !run.survivors().any(|it| seeds.contains(&run.process(it).member))
+    let mut seeds = run.plan.seeds_of(member);
+    (seeds.is_empty() && run.plan.dead_seed_of(member).is_some())
+        || seeds.any(|seed| run.survivors().all(|it| run.process(it).member != seed))
 }
 
 /// Returns the mean traffic of the processes that run during this time and have a peer.

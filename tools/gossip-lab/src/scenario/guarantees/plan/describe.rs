@@ -75,7 +75,7 @@ impl Plan {
         };
         let seeds = match group.seeds {
             Seeds::Shared(_) => range(0, self.seeds_of(first).len()),
-            Seeds::FirstHasNone => "member 0, which has none".into(),
+            Seeds::FirstHasNone(_) => range(0, self.seeds_of(1).len()) + ", but member 0 has none",
             Seeds::Ring => "the next member".into(),
             Seeds::Chained(fanout) => {
                 format!("a chain from member 0, in which each is the seed of the next {fanout}")

@@ -91,8 +91,8 @@ pub(super) enum Seeds {
     Shared(usize),
     /// The first of the group names member 0, and each is the seed of this many later ones.
     Chained(usize),
-    /// Member 0 has no seed, and all others name it.
-    FirstHasNone,
+    /// Member 0 has no seed, and all others name this many of the first members.
+    FirstHasNone(usize),
     /// Each names the next of its group, and the last names the first. This is only for founders.
     Ring,
 }
@@ -216,8 +216,8 @@ impl Plan {
     pub(super) fn seeds_of(&self, member: usize) -> Range<usize> {
         let (group, first) = self.group_of(member);
         match group.seeds {
-            Seeds::Shared(count) => 0..count.min(self.founders.count),
-            Seeds::FirstHasNone => 0..member.min(1),
+            Seeds::FirstHasNone(_) if member == 0 => 0..0,
+            Seeds::Shared(count) | Seeds::FirstHasNone(count) => 0..count.min(self.founders.count),
             Seeds::Ring => (member + 1) % group.count..(member + 1) % group.count + 1,
             Seeds::Chained(_) if member == first => 0..1,
             Seeds::Chained(fanout) => {

@@ -7,7 +7,8 @@ impl Dice {
     pub(super) fn vary_restarts(&mut self, plan: &mut Plan) {
         if self.chance(0.3) {
             let all = Seeds::Shared(plan.founders.count);
-            plan.founders.seeds = self.pick(&[all, Seeds::FirstHasNone, Seeds::Ring]);
+            plan.founders.seeds =
+                self.pick(&[all, Seeds::FirstHasNone(1), Seeds::FirstHasNone(3), Seeds::Ring]);
         }
         let losses =
             Vec::from_iter((0..plan.faults.len()).filter_map(|index| self.lose_one(plan, index)));
