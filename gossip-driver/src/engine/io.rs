@@ -205,7 +205,7 @@ impl Driven for Engine {
     }
 
     fn handle_timeout(self: &Arc<Self>) {
-        let (names, is_snapshot_stale, are_keys_stale, seed_probes) =
+        let (names, retries, is_snapshot_stale, are_keys_stale, seed_probes) =
             self.shared.update(|state, now| {
                 state.refresh_address(now);
                 state.node.handle_timeout(now);
@@ -216,19 +216,23 @@ impl Driven for Engine {
                     state.apply_seeds(now, Vec::new());
                 }
                 let seed_probes = state.take_seed_probes(now);
+                let retries = state.joins.take_retries(now);
                 let State { node, seeds, snapshot_writer, keys_writer, .. } = state;
                 let restored = seeds.restored();
                 let snapshot = snapshot_writer.as_mut();
                 let snapshot = snapshot.is_some_and(|writer| writer.is_stale(now, node, restored));
                 let keys =
                     keys_writer.as_mut().is_some_and(|writer| writer.needs_thread(now, node));
-                (seeds.take_names(now, node), snapshot, keys, seed_probes)
+                (seeds.take_names(now, node), retries, snapshot, keys, seed_probes)
             });
         #[cfg(feature = "metrics")]
         if self.exporter.due() <= self.now() {
             self.export_metrics();
         }
         self.probe_seeds(seed_probes);
+        if !retries.is_empty() {
+            drop(self.join(retries, false));
+        }
         if !names.is_empty() {
             self.resolve_seeds(names);
         }

@@ -198,9 +198,9 @@ impl Gossip {
     /// If a name resolves to several addresses, any of them may respond. Name resolution and the join each time out
     /// after [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout).
     ///
-    /// Names are resolved only once. The node keeps retrying the last 64 addresses that did not respond, but it does
-    /// not follow DNS changes. For that, use [`Builder::seeds`](crate::Builder::seeds) or
-    /// [`set_seeds`](Self::set_seeds). A seed that fails keeps the node from [founding](Self::ready) a cluster.
+    /// A seed that fails keeps the node from [founding](Self::ready) a cluster. The node keeps retrying the last 64
+    /// addresses that did not respond, and until it is ready, the names that did not resolve. It does not follow DNS
+    /// changes. For that, use [`Builder::seeds`](crate::Builder::seeds) or [`set_seeds`](Self::set_seeds).
     ///
     /// # Cancel safety
     ///

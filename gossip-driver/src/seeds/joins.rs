@@ -90,6 +90,8 @@ pub(crate) struct Joins {
     asked: Vec<(JoinId, bool)>,
     /// The seeds that have not resolved, although this node's readiness depends on them.
     unresolved: BTreeSet<String>,
+    /// When to resolve those again.
+    retry_at: Instant,
 }
 
 impl Joins {
@@ -101,6 +103,7 @@ impl Joins {
             own,
             asked: Vec::new(),
             unresolved: BTreeSet::new(),
+            retry_at: Instant::ORIGIN,
         }
     }
 
@@ -116,6 +119,9 @@ impl Joins {
         let resolving = Some(now + self.timeout);
         let progress = || Progress { resolving, asked: Vec::new(), result: None };
         let seeds: Vec<_> = seeds.into_iter().map(|seed| (seed, progress())).collect();
+        if self.unresolved.is_empty() {
+            self.retry_at = now + self.timeout;
+        }
         self.unresolved.extend(seeds.iter().filter(|_| !is_once).map(|(seed, _)| seed.clone()));
         self.in_progress.insert(ticket, seeds);
         ticket
@@ -210,9 +216,20 @@ impl Joins {
         self.unresolved.clear();
     }
 
-    /// Returns when to call [`expire`](Self::expire).
+    /// Takes the seeds to join through again, because they have not resolved, and would block readiness for good.
+    pub(crate) fn take_retries(&mut self, now: Instant) -> Vec<String> {
+        if now < self.retry_at {
+            return Vec::new();
+        }
+        self.retry_at = now + self.timeout;
+        self.unresolved.iter().cloned().collect()
+    }
+
+    /// Returns when to call [`expire`](Self::expire) and [`take_retries`](Self::take_retries).
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.in_progress.values().flatten().filter_map(|(_, progress)| progress.deadline()).min()
+        let seeds = self.in_progress.values().flatten();
+        let retry = (!self.unresolved.is_empty()).then_some(self.retry_at);
+        seeds.filter_map(|(_, progress)| progress.deadline()).chain(retry).min()
     }
 
     /// Fails the lookups and joins that have timed out.
@@ -318,7 +335,8 @@ mod tests {
         joins.expire(Instant::from_micros(2_999_999));
         assert!(joins.take(ticket).is_none());
         joins.expire(Instant::from_micros(3_000_000));
-        assert_eq!(joins.deadline(), None);
+        assert_eq!(joins.take_retries(Instant::from_micros(3_000_000)), ["a:1"]);
+        assert_eq!(joins.deadline(), Some(Instant::ORIGIN + 2 * TIMEOUT));
         // The caller no longer waits for the name, which now fails to resolve.
         joins.failed(slot(ticket, 0), unresolved("late"));
         assert_eq!(
@@ -379,6 +397,7 @@ mod tests {
         let (mut joins, ticket) = joins(&["a:1"]);
         joins.forget(ticket);
         joins.failed(slot(ticket, 0), unresolved("late"));
+        joins.forget_unresolved();
         assert_eq!((joins.deadline(), joins.in_progress.len()), (None, 0));
     }
 }

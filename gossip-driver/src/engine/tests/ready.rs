@@ -112,6 +112,18 @@ fn name_must_respond_at_all_its_addresses_of_one_ip_family() {
 }
 
 #[test]
+fn join_through_a_name_that_did_not_resolve_is_repeated() {
+    let nodes = [start(SEED, |builder| builder), start("127.0.0.2:1", |builder| builder)];
+    // The first lookup never ends. An address takes the place of the name, so that the second one succeeds.
+    let engine = nodes[1].1.guard.engine();
+    engine.shared.command(|state, now| state.joins.begin(now, [SEED.to_owned()], false));
+    run(&nodes, LONG / 10);
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(NotReadyCause::NoMember(vec![SEED.into()])));
+    run(&nodes, LONG / 10);
+    assert!(gossip(&nodes, 1).is_ready() && gossip(&nodes, 1).live_peer_count() == 1);
+}
+
+#[test]
 fn dead_seed_delays_no_join_but_is_reported() {
     let dead = "127.0.0.8:7946";
     let mut nodes = cluster(2, &Config::lan());
