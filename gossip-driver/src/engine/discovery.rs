@@ -92,7 +92,7 @@ impl Searcher {
             Some(working) => mdns.insert(working),
             None => mdns.insert(Mdns::announce(cluster, id, engine.local_addr())?),
         };
-        let failure = mdns.check().err();
+        let failure = mdns.check().and_then(|()| mdns.check_reach()).err();
         if !is_due {
             return Ok(Round { failure, ..Round::default() });
         }

@@ -38,6 +38,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) enum MdnsError {
     #[error("no LAN interface is up for {0}")]
     NoInterface(SocketAddr),
+    #[error("no LAN interface is up, only the bridge {0}")]
+    OnlyBridge(String),
     #[error("cannot open UDP port 5353: {0}")]
     Port(String),
     #[error("cannot join the multicast group on {interface}: {reason}")]
@@ -95,6 +97,13 @@ impl Mdns {
     /// Fails unless answers can arrive on every interface.
     pub(crate) fn check(&self) -> Result<(), MdnsError> {
         self.daemons.iter().try_for_each(Daemon::check)
+    }
+
+    /// Fails if a search cannot leave this host. It may still find the nodes in the host's containers.
+    pub(crate) fn check_reach(&self) -> Result<(), MdnsError> {
+        // An address that the user has chosen is on the network of the cluster.
+        let bridge = self.lan.only_bridge().filter(|_| self.bound.ip().is_unspecified());
+        bridge.map_or(Ok(()), |name| Err(MdnsError::OnlyBridge(name.into())))
     }
 
     /// Searches for [`SEARCH_TIME`], and shows the answers to the first query to `on_first`.

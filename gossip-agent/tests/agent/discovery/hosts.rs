@@ -3,14 +3,14 @@
 use std::rc::Rc;
 
 use super::lan::{Host, Lan};
-use super::until_ready;
+use super::{is_ready, until_ready};
 use crate::running::{Agent, wait_for};
 
 /// Adds an interface that leads to no other host.
-fn add_bridge(host: &Host, number: u8, address: &str) {
-    host.run(&format!("ip link add br{number} up type veth peer name end{number}"));
-    host.run(&format!("ip link set end{number} up"));
-    host.run(&format!("ip address add {address} dev br{number}"));
+fn add_bridge(host: &Host, name: &str, address: &str) {
+    host.run(&format!("ip link add {name} up type veth peer name {}", name.to_uppercase()));
+    host.run(&format!("ip link set {} up", name.to_uppercase()));
+    host.run(&format!("ip address add {address} dev {name}"));
 }
 
 fn agent_at(host: &Host, bind: &str) -> Agent {
@@ -36,7 +36,7 @@ fn lan_is_searched_behind_more_bridges_than_a_socket_has_groups() {
     let Some(lan) = Lan::new(0) else { return };
     let hosts = [Host::unconnected(), lan.host(2)];
     for number in 0..24 {
-        add_bridge(&hosts[0], number, &format!("172.18.{number}.1/24"));
+        add_bridge(&hosts[0], &format!("br{number}"), &format!("172.18.{number}.1/24"));
     }
     lan.attach(&hosts[0], 1);
     let agents = hosts.each_ref().map(|host| host.agent(&[]));
@@ -48,7 +48,7 @@ fn lan_is_searched_behind_more_bridges_than_a_socket_has_groups() {
 fn agents_on_one_host_do_not_advertise_its_bridge() {
     let Some(lan) = Lan::new(1) else { return };
     let host = lan.host(1);
-    add_bridge(&host, 0, "10.0.0.1/24");
+    add_bridge(&host, "br0", "10.0.0.1/24");
     host.run("ip route add default via 10.1.0.254");
     until_formed(&["0.0.0.0:1", "0.0.0.0:2"].map(|bind| agent_at(&host, bind)), "10.1.0.1:");
 }
@@ -59,7 +59,7 @@ fn hosts_without_a_router_move_from_their_bridges_to_the_lan() {
     let hosts = [Host::unconnected(), Host::unconnected()];
     let mut agents = Vec::new();
     for host in &hosts {
-        add_bridge(host, 0, "10.0.0.1/24");
+        add_bridge(host, "br0", "10.0.0.1/24");
         let pair = ["0.0.0.0:1", "0.0.0.0:2"].map(|bind| agent_at(host, bind));
         until_formed(&pair, "10.0.0.1:");
         agents.extend(pair);
@@ -67,6 +67,22 @@ fn hosts_without_a_router_move_from_their_bridges_to_the_lan() {
     lan.attach(&hosts[0], 1);
     lan.attach(&hosts[1], 2);
     until_formed(&agents, "10.1.0.");
+}
+
+#[test]
+fn search_on_container_bridges_alone_does_not_count() {
+    let Some(lan) = Lan::new(0) else { return };
+    let host = Host::unconnected();
+    add_bridge(&host, "docker0", "172.17.0.1/16");
+    add_bridge(&host, "br-0123456789ab", "172.18.0.1/16");
+    let early = host.agent(&[]);
+    early.until_problem("discovery-failed", "no LAN interface is up, only the bridge");
+    let other = lan.host(2);
+    let founder = other.agent(&[]);
+    until_ready(&founder);
+    assert!(!is_ready(&early));
+    lan.attach(&host, 1);
+    until_formed(&[early, founder], "10.0.0.");
 }
 
 #[test]

@@ -11,6 +11,9 @@ use crate::sockets::route::on_link_source;
 /// Maximum number of interfaces for one socket. Linux allows it 20 IPv4 group memberships by default.
 const MAX_MEMBERSHIPS: usize = 16;
 
+/// The prefixes of the default names of the bridges of Docker, Podman, CNI, LXC, LXD, Incus and libvirt.
+const BRIDGES: [&str; 7] = ["docker", "podman", "cni", "lxcbr", "lxdbr", "incusbr", "virbr"];
+
 /// The addresses of this host that a node uses for mDNS.
 #[derive(PartialEq)]
 pub(super) struct Lan {
@@ -43,6 +46,12 @@ impl Lan {
         interfaces.chunks(MAX_MEMBERSHIPS).map(<[_]>::concat).collect()
     }
 
+    /// Returns the name of an interface, if all of them lead only to this host's containers and VMs.
+    pub(super) fn only_bridge(&self) -> Option<&str> {
+        let first = self.used.first()?;
+        self.used.iter().all(|it| is_local_bridge(&it.name)).then_some(&first.name)
+    }
+
     /// Returns whether an address can belong to a host on one of the links.
     pub(super) fn has_neighbour(&self, ip: IpAddr) -> bool {
         let subnet = self.used.iter().filter_map(subnet).find(|subnet| subnet.contains(&ip));
@@ -59,6 +68,14 @@ impl Lan {
             (None, IpAddr::V6(_)) => false,
         }
     }
+}
+
+/// Goes by the name, because a bridge as such can also be the LAN, like `br0` or `br-lan`.
+fn is_local_bridge(name: &str) -> bool {
+    // Docker names the bridge of a user-defined network after the first 12 digits of that network's id.
+    let is_network_id = |id: &str| id.len() == 12 && id.bytes().all(|it| it.is_ascii_hexdigit());
+    name.strip_prefix("br-").is_some_and(is_network_id)
+        || BRIDGES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 fn subnet(interface: &Interface) -> Option<IpNet> {
