@@ -31,9 +31,8 @@ pub(super) struct Stale;
 
 impl Need {
     pub(super) fn of(path: &str) -> Option<Self> {
-        if matches!(path, "/v1/members" | "/v1/targets" | "/v1/query" | "/v1/rtt")
-            || path.starts_with(TOPIC)
-        {
+        let routes = ["/v1/members", "/v1/targets", "/v1/query", "/v1/rtt", "/v1/reachability"];
+        if routes.contains(&path) || path.starts_with(TOPIC) {
             Some(Self::Members)
         } else {
             path.starts_with("/v1/kv").then_some(Self::Keys)

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
+use super::gate::Need;
 use super::input::{AgentState, Input, Name};
 use crate::api_types::{
     Info, Join, Joined, MIN_ID_PREFIX, Reach, RoundTrip, Spread, TagChange, Tags, Why,
@@ -78,7 +79,7 @@ pub(super) async fn why(
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<Json<Why>> {
     let is_suspect_or_dead = |status| matches!(status, Status::Suspect | Status::Dead);
-    let member = find(&agent.gossip, &name, is_suspect_or_dead)?;
+    let member = find_or_wait(&agent, &name, is_suspect_or_dead).await?;
     let Some(verdict) = agent.gossip.why(&member.id()) else {
         let name = agent.name(&member.id());
         let text = match member.status() {
@@ -114,7 +115,7 @@ pub(super) async fn spread(
     State(agent): AgentState,
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<Json<Spread>> {
-    let member = find_live(&agent.gossip, &name)?;
+    let member = find_or_wait(&agent, &name, Status::is_live).await?;
     Ok(Json(propagation::measure(&agent, &member).await?))
 }
 
@@ -136,7 +137,7 @@ pub(super) async fn forget(
     State(agent): AgentState,
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<StatusCode> {
-    let member = find(&agent.gossip, &name, |status| !status.is_live())?;
+    let member = find_or_wait(&agent, &name, |status| !status.is_live()).await?;
     agent.gossip.forget(member.id())?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -228,6 +229,19 @@ pub(super) async fn reachability(State(agent): AgentState) -> ApiResult<Json<Vec
 /// Finds a live member by its name or id.
 pub(super) fn find_live(gossip: &Gossip, text: &str) -> ApiResult<Member> {
     find(gossip, text, Status::is_live)
+}
+
+/// Like [`find`], but reports that there is no such member only once the agent has the member list.
+async fn find_or_wait(
+    agent: &Agent,
+    text: &str,
+    is_wanted: fn(Status) -> bool,
+) -> ApiResult<Member> {
+    if let Ok(member) = find(&agent.gossip, text, is_wanted) {
+        return Ok(member);
+    }
+    Need::Members.wait(agent).await?;
+    find(&agent.gossip, text, is_wanted)
 }
 
 /// Finds a member by name, id or id prefix. If several match, as after a restart with a new id, it picks the only one

@@ -217,7 +217,7 @@ pub(crate) enum Command {
     /// The exit status is 1 if a link is missing or loses full-size datagrams, or if a member does not respond, with or
     /// without --json. Links that were not probed do not affect it.
     #[command(after_long_help = after_help::REACHABILITY)]
-    Reachability(ClientOptions),
+    Reachability(Reachability),
     /// Measure the RTT to members, or estimate it between two members
     ///
     /// Probes all live members and lists them by round-trip time, with `(no answer)` for those that do not respond.
@@ -354,6 +354,15 @@ pub(crate) struct Events {
     /// Start with this many past events, up to 100
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u64).range(..=HISTORY_LEN as u64))]
     pub(crate) last: Option<u64>,
+    #[command(flatten)]
+    pub(crate) common: ClientOptions,
+}
+
+/// The options of `gossip reachability`.
+#[derive(Args)]
+pub(crate) struct Reachability {
+    #[command(flatten)]
+    pub(crate) stale: Stale,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }

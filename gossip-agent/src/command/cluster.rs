@@ -10,7 +10,7 @@ use super::output::{
 use crate::api_types::{
     self, CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, STATUSES, TagChange, Why,
 };
-use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
+use crate::cli::{ClientOptions, OneMember, Seeds, Stale, Tags};
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::util::text::{print_stderr, sanitize};
 
@@ -86,7 +86,7 @@ fn state(info: &Info) -> &'static str {
 
 /// Prints why a member is suspect or dead.
 pub(super) async fn why(options: &OneMember) -> CliResult {
-    let client = Client::new(&options.common)?;
+    let client = Client::gated(&options.common, Stale { stale: false })?;
     let path = format!("/v1/members/{}/why", url_encode(&options.member));
     let why: Why = match client.get(&path).await {
         Err(CliError::Refused(text)) => return print_unsuspected(&client, options, text).await,

@@ -74,8 +74,10 @@ async fn print_problems(client: &Client) {
 
 /// Makes the agent ready without its silent seeds.
 pub(super) async fn bootstrap(common: &ClientOptions) -> CliResult {
-    Client::new(common)?.request(Method::POST, "/v1/bootstrap", Body::None).await?;
-    done(common, "the agent has started its cluster, or was in one already")
+    let client = Client::new(common)?;
+    let before: Info = client.get("/v1/info").await?;
+    client.request(Method::POST, "/v1/bootstrap", Body::None).await?;
+    done(common, if before.ready { "the agent was ready already" } else { "the agent is ready" })
 }
 
 /// Asks whether the agent is ready. The inner error is its reason why not.

@@ -47,7 +47,7 @@ async fn execute(command: Command) -> CliResult<ExitCode> {
         Command::Nearest(options) => selection::nearest(&options).await,
         Command::Owners(options) => selection::owners(&options).await,
         Command::Rtt(options) => members::round_trips(&options).await,
-        Command::Reachability(common) => reachability::run(&common).await,
+        Command::Reachability(options) => reachability::run(&options).await,
         Command::Info(common) => cluster::info(&common).await,
         Command::Why(one) => cluster::why(&one).await,
         Command::Join(seeds) => cluster::join(seeds).await,

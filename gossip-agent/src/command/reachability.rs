@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::output::{print_json_list, print_line};
 use crate::api_types::{Info, Links, Probing, Reach};
-use crate::cli::ClientOptions;
+use crate::cli::Reachability;
 use crate::client::{CliError, CliResult, Client};
 use crate::util::prose::{agree, list};
 use crate::util::text::sanitize;
@@ -13,14 +13,13 @@ use crate::util::text::sanitize;
 const MAX_NAMES: usize = 8;
 
 /// Prints which members cannot reach others, and fails if there are any.
-pub(super) async fn run(common: &ClientOptions) -> CliResult {
-    let client = Client::new(common)?;
-    let reaches: Vec<Reach> = client.get("/v1/reachability").await?;
+pub(super) async fn run(Reachability { stale, common }: &Reachability) -> CliResult {
+    let reaches: Vec<Reach> = Client::gated(common, *stale)?.get("/v1/reachability").await?;
     let totals = Totals::new(&reaches);
     if common.json {
         print_json_list("members", &reaches)?;
     } else {
-        let info: Info = client.get("/v1/info").await?;
+        let info: Info = Client::new(common)?.get("/v1/info").await?;
         let dead = info.members.get("dead").copied().unwrap_or(0);
         let mut lines = findings(&reaches);
         lines.push(totals.summary(dead));

@@ -329,7 +329,7 @@ fn invalid_seeds_get_advice() {
 #[test]
 fn streams_may_dial_a_seed_of_the_other_ip_version() {
     let agent = Agent::start("first", &["--tcp", "--join", "[::1]:1"]);
-    agent.until_logged("cannot join through any seed");
+    agent.until_logged("cannot join through these seeds");
     assert!(!agent.log().contains("--bind"), "{}", agent.log());
 }
 

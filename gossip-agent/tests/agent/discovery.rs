@@ -107,7 +107,7 @@ fn agents_with_different_encryption_keys_stay_apart() {
     let agents = [founder, with_key(&hosts[1], "C"), hosts[2].agent(&[])];
     for agent in &agents {
         agent.until_problem("seed-failed", "no answer in time");
-        agent.until_logged("cannot join through any seed");
+        agent.until_logged("cannot join through these seeds");
     }
     assert_eq!(agents.each_ref().map(members), [1, 1, 1]);
     assert_eq!(agents.each_ref().map(is_ready), [true, false, false]);

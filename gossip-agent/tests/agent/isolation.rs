@@ -59,6 +59,18 @@ fn isolated_agent_reports_isolation_and_forgets_a_live_peer() {
 }
 
 #[test]
+fn export_fails_as_soon_as_no_peer_responds() {
+    let agent = Agent::start("backup", &["--max-pause", "1m"]);
+    let peer = Agent::start("peer", &["--join", &agent.address()]);
+    agent.until("up", 2);
+    assert_eq!(agent.run(&["kv", "export", "-"]).0, 0);
+    peer.signal(Signal::STOP);
+    let (status, text) = agent.run(&["kv", "export", "-"]);
+    assert!(status == 1 && text.contains("no other member responds; --stale"), "{text}");
+    assert_eq!(agent.run(&["kv", "export", "-", "--stale"]).0, 0);
+}
+
+#[test]
 fn why_names_the_outcome_of_the_connection() {
     let observer = Agent::start("observer", &["--max-pause", "1m"]);
     let peer = Agent::start("peer", &["--join", &observer.address()]);

@@ -2,7 +2,7 @@
 
 use std::net::UdpSocket;
 use std::os::unix::net::UnixStream;
-use std::thread;
+use std::{fs, thread};
 
 use crate::running::{Agent, request};
 
@@ -30,6 +30,10 @@ fn absence_is_no_answer_until_the_agent_has_joined() {
         ("POST", "/v1/topics/a?stale=true"),
         ("POST", "/v1/query"),
         ("GET", "/v1/rtt"),
+        ("GET", "/v1/reachability"),
+        ("GET", "/v1/members/web/why"),
+        ("GET", "/v1/members/web/spread"),
+        ("DELETE", "/v1/members/web"),
     ];
     thread::scope(|scope| {
         for (method, path) in requests {
@@ -63,10 +67,24 @@ fn stale_requests_and_own_or_present_keys_need_no_wait() {
 }
 
 #[test]
+fn stale_export_warns_and_does_not_empty_a_backup() {
+    let (agent, _seed) = waiting_agent();
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("keys.json");
+    let export = || agent.run(&["kv", "export", backup.to_str().unwrap(), "--stale"]);
+    let (status, text) = export();
+    assert!(status == 0 && text.contains("keys may be missing"), "{text}");
+    fs::write(&backup, "earlier").unwrap();
+    assert_eq!(export().0, 1);
+    assert_eq!(fs::read_to_string(&backup).unwrap(), "earlier");
+}
+
+#[test]
 fn bootstrap_makes_a_working_cluster_of_one() {
     let (agent, _seed) = waiting_agent();
-    for _ in 0..2 {
-        assert_eq!(agent.run(&["bootstrap"]).0, 0);
+    for text in ["the agent is ready", "the agent was ready already"] {
+        let (status, output) = agent.run(&["bootstrap"]);
+        assert_eq!((status, output.trim()), (0, text));
     }
     assert_eq!(agent.run(&["wait", "--timeout", "0"]).0, 0);
     assert_eq!(agent.run(&["kv", "set", "a", "1"]).0, 0);

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use gossip_core::NodeId;
 
 /// The advice for a wait that no timer ends.
-const OVERRIDE: &str = "only if no cluster exists, run `gossip bootstrap` on one node";
+const OVERRIDE: &str = "only if no cluster exists, or its other members are gone for good, run `gossip bootstrap` on one node";
 
 /// What a node that is not ready waits for, returned by [`Gossip::why_not_ready`](crate::Gossip::why_not_ready).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,7 +22,7 @@ pub enum NotReadyCause {
     Seeds(Vec<String>),
     /// This seed responds over TCP, but not to datagrams.
     #[error(
-        "the seed {0} responds over TCP, but not to datagrams: check that UDP is allowed both ways, and, if it is a load balancer, that all its backends are up"
+        "the seed {0} responds over TCP, but not to datagrams: check that UDP is allowed both ways, and, if it is a load balancer, that all its backends are up; {OVERRIDE}"
     )]
     UdpBlocked(SocketAddr),
     /// This seed has led to a newcomer or to this node, so the node tries its other backends.
@@ -32,7 +32,7 @@ pub enum NotReadyCause {
     LoadBalancer(SocketAddr),
     /// Another live member advertises this node's address.
     #[error(
-        "another member also advertises {0}: set `advertise` to an address that peers can reach"
+        "another member also advertises {0}: set `advertise` to an address that peers can reach; {OVERRIDE}"
     )]
     SharedAddress(SocketAddr),
     /// The member at this address is not ready either, and waits for its seeds or their keys.

@@ -38,7 +38,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) enum MdnsError {
     #[error("no LAN interface is up for {0}")]
     NoInterface(SocketAddr),
-    #[error("no LAN interface is up, only the bridge {0}")]
+    #[error(
+        "no LAN interface is up, only the bridge {0}: bind to its address if the cluster is on it"
+    )]
     OnlyBridge(String),
     #[error("cannot open UDP port 5353: {0}")]
     Port(String),

@@ -388,7 +388,7 @@ mod tests {
         let both = [(address(1), silent), (address(2), silent)];
         let seeds = vec![(address(1), JoinError::NoAnswer), (address(2), JoinError::NoAnswer)];
         let warning = filter.on_join_failed(&both).unwrap();
-        let text = "cannot join through any seed: 10.0.0.1:1 (no answer in time); \
+        let text = "cannot join through these seeds: 10.0.0.1:1 (no answer in time); \
                     10.0.0.1:2 (no answer in time)";
         assert_eq!((warning.to_string(), warning), (text.to_owned(), Warning::NoSeed { seeds }));
         assert_eq!(filter.on_join_failed(&both), None);

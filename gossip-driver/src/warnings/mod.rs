@@ -26,7 +26,8 @@ use crate::Member;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Warning {
-    /// A join failed at every seed, and the node has no live peer.
+    /// A join failed at every seed, and the node has no live peer. Among the current warnings, it also lists the
+    /// configured seeds that stay silent while the node has peers.
     NoSeed {
         /// Each seed's address and the reason it failed.
         seeds: Vec<(SocketAddr, JoinError)>,
@@ -146,7 +147,7 @@ impl Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoSeed { seeds } => {
-                f.write_str("cannot join through any seed")?;
+                f.write_str("cannot join through these seeds")?;
                 seeds.iter().enumerate().try_for_each(|(index, (address, error))| {
                     let before = if index == 0 { ": " } else { "; " };
                     write!(f, "{before}{address} ({error})")

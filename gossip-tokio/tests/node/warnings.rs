@@ -29,7 +29,7 @@ async fn absent_seed_warns_once() {
     for _ in 0..2 {
         assert!(done(node.join([nobody])).await[0].result.is_err());
     }
-    log.has_once(Level::WARN, "cannot join through any seed");
+    log.has_once(Level::WARN, "cannot join through these seeds");
 
     // A node with a member can do without the seed.
     let id = own_id();

@@ -7,7 +7,9 @@ use std::path::Path;
 use hyper::Method;
 
 use super::export_file::{self, Import};
-use crate::api_types::{BASE_IMPORT_LEN, ImportProgress, Info, KeyChange, KeyValue, SharedKey};
+use crate::api_types::{
+    BASE_IMPORT_LEN, ImportProgress, Info, KeyChange, KeyValue, RoundTrip, SharedKey,
+};
 use crate::cli::{ClientOptions, Stale};
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::command::input::{open, unreadable};
@@ -22,6 +24,7 @@ pub(super) async fn export(
     common: &ClientOptions,
 ) -> CliResult {
     let client = Client::gated(common, stale)?;
+    let is_unready = stale.stale && !Client::new(common)?.get::<Info>("/v1/info").await?.ready;
     // Unlike the list of keys, a watch has no size limit, and the agent need not copy its whole store.
     let watch = format!("/v1/kv-watch?prefix={}", url_encode(prefix));
     let mut changes = client.get_stream(&watch).await?;
@@ -35,11 +38,18 @@ pub(super) async fn export(
             _ => {}
         }
     }
-    if !stale.stale {
+    if is_unready {
+        if keys.is_empty() && path.is_file() && !is_stdout(path) {
+            let text = "the agent is not ready and has no keys to export, so the file is unchanged";
+            return Err(CliError::Refused(text.into()));
+        }
+        print_stderr("warning: the agent is not ready, so keys may be missing");
+    } else if !stale.stale {
         // An agent of 0.1.4, which may still run after an upgrade, lists its keys even if it is not ready.
         client.request(Method::GET, "/v1/ready?voting=false", Body::None).await?;
+        ensure_complete(&["isolated", "keys-refused"], stale, common).await?;
+        ensure_connected(&client).await?;
     }
-    ensure_complete(&["isolated", "keys-refused"], stale, common).await?;
     let total = keys.len();
     let json = export_file::write(keys);
     // Standard output must not get the summary below.
@@ -49,6 +59,16 @@ pub(super) async fn export(
     replace_file(path, &json)
         .map_err(|error| CliError::Refused(format!("cannot write {}: {error}", path.display())))?;
     done(common, &format!("keys exported: {total}"))
+}
+
+/// Fails if the agent has been cut off, which it takes some seconds to notice by itself.
+async fn ensure_connected(client: &Client) -> CliResult {
+    let mut trips: Vec<RoundTrip> = client.get("/v1/rtt").await?;
+    trips.retain(|trip| !trip.no_topics);
+    if trips.is_empty() || trips.iter().any(|trip| trip.rtt_ms.is_some()) {
+        return Ok(());
+    }
+    Err(incomplete("no other member responds"))
 }
 
 fn is_stdout(path: &Path) -> bool {
@@ -88,10 +108,13 @@ pub(super) async fn import(path: &Path, stale: Stale, common: &ClientOptions) ->
 async fn ensure_complete(codes: &[&str], stale: Stale, common: &ClientOptions) -> CliResult {
     let info: Info = Client::new(common)?.get("/v1/info").await?;
     match info.problems.iter().find(|problem| codes.contains(&problem.code.as_str())) {
-        Some(problem) if !stale.stale => Err(CliError::Refused(format!(
-            "cannot confirm that the agent has all keys: {}; --stale goes ahead with what it has",
-            problem.cause
-        ))),
+        Some(problem) if !stale.stale => Err(incomplete(&problem.cause)),
         _ => Ok(()),
     }
+}
+
+fn incomplete(cause: &str) -> CliError {
+    CliError::Refused(format!(
+        "cannot confirm that the agent has all keys: {cause}; --stale goes ahead with what it has"
+    ))
 }

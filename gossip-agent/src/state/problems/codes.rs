@@ -25,7 +25,7 @@ pub(super) const CODES: [(&str, &str); 22] = [
     ),
     (
         "seed-failed",
-        "check that the seeds resolve and are running, and that their port is open, or remove them from `join`; for discovered seeds, also compare `key-file`",
+        "check that the seeds resolve and are running, and that their port is open, or remove them from `join`; a saved peer needs no action unless `gossip wait` names it; for discovered seeds, also compare `key-file`",
     ),
     (
         "isolated",
