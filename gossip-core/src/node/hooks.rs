@@ -206,11 +206,16 @@ impl<A: Address> Node<A> {
         })
     }
 
-    /// Sets whether the node has seeds whose addresses are not known yet, such as unresolved DNS names, or how many.
+    /// Sets whether the node has a seed whose address is not known yet, such as an unresolved DNS name.
     ///
-    /// They count as [silent](crate::Readiness).
-    pub fn expect_seeds(&mut self, count: impl Into<usize>) {
-        let count = count.into();
+    /// It counts as [silent](crate::Readiness).
+    pub fn expect_seeds(&mut self, are_expected: bool) {
+        self.expect_seed_count(are_expected.into());
+    }
+
+    /// Like [`expect_seeds`](Self::expect_seeds), for a node that can have several such seeds. After a restart, each
+    /// counts against the majority.
+    pub fn expect_seed_count(&mut self, count: usize) {
         if core::mem::replace(&mut self.membership.seeds.unresolved, count) != count {
             self.run_effects();
         }

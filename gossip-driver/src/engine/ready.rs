@@ -73,7 +73,7 @@ impl State {
         }
         self.node.expect_backends(self.is_searching());
         self.expected_seeds = self.count_unknown_seeds(now);
-        self.node.expect_seeds(self.expected_seeds);
+        self.node.expect_seed_count(self.expected_seeds);
     }
 
     /// Returns the number of silent seeds that the core cannot see.

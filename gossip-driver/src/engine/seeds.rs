@@ -163,7 +163,7 @@ impl State {
         }
         // The core must not see a moment without the silent seeds, in which it could found a cluster.
         self.expected_seeds = self.expected_seeds.max(self.count_unknown_seeds(now));
-        self.node.expect_seeds(self.expected_seeds);
+        self.node.expect_seed_count(self.expected_seeds);
         let (seeds, dropped) = self.seeds.take_for_core(*self.node.local().address());
         // The core would keep awaiting a seed whose join had failed.
         for seed in dropped {
