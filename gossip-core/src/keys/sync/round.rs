@@ -49,6 +49,9 @@ const MAX_DOUBLINGS: u8 = 7;
 /// Number of further peers that a round pings if it is one-way, or after a ping timed out.
 const SPARE_PEERS: usize = 2;
 
+/// The same for the last pings before it skips the silent peers. In a partition, few of the listed peers are in reach.
+const LAST_SPARE_PEERS: usize = 32;
+
 /// Number of random draws to find a member of this zone that can replace a remote peer.
 const MAX_DRAWS: usize = 8;
 
@@ -350,22 +353,29 @@ impl Round {
         rng: &mut Rng,
         required: Option<NodeId>,
     ) {
-        let spare = if self.is_one_way || self.timeouts > 0 { SPARE_PEERS } else { 0 };
-        let peers = match self.missing_confirmations(cx.table) {
-            0 => required.into_iter().collect(),
-            missing => cx
-                .table
-                .sample_of(Group::Keys, rng, missing + spare, &|slot| self.is_awaited_peer(slot)),
+        let spare = if self.timeouts == MAX_TIMEOUTS && !self.confirmed.is_empty() {
+            LAST_SPARE_PEERS
+        } else if self.is_one_way || self.timeouts > 0 {
+            SPARE_PEERS
+        } else {
+            0
+        };
+        let missing = self.missing_confirmations(cx.table);
+        let peers = if missing == 0 {
+            required.into_iter().collect()
+        } else {
+            cx.table.sample_of(Group::Keys, rng, missing + spare, &|it| self.is_awaited_peer(it))
         };
         self.pinged_at = cx.now;
         self.unanswered = peers.len();
-        for to in peers {
+        for (index, to) in peers.into_iter().enumerate() {
             // A peer ignores sweeps from unknown nodes, so attach this node's member record.
             let attach = (!cx.table.is_verified(&to)).then(|| cx.table.local().member.id);
             let nonce = self.nonce(cx.table, &to);
             cx.push(Effect::Ping { to, nonce, attach, ring: None });
             // A firewall may pass only streams.
-            if self.timeouts > 1 && self.timeouts.is_power_of_two() {
+            if self.timeouts > 1 && self.timeouts.is_power_of_two() && index < missing + SPARE_PEERS
+            {
                 cx.push(Effect::Request { to, kind: RequestKind::Ping { nonce: !nonce } });
             }
         }

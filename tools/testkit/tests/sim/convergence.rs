@@ -200,6 +200,21 @@ fn copies_at_barrier(sim: &mut Sim, len: usize) -> usize {
     (1..sim.len()).filter(|&node| has(sim, node, "mine")).count()
 }
 
+/// Rumours and anti-entropy rarely reach these peers, because most of them are in other zones.
+#[test]
+fn barrier_finds_all_three_peers_on_the_small_side_of_a_partition() {
+    for seed in 0..24 {
+        let mut sim = Sim::new(SimConfig::new(seed));
+        for node in 0..30 {
+            sim.add(local(node).tags([("zone", ["a", "b", "c"][node % 3])]), Config::lan());
+        }
+        (1..30).for_each(|node| _ = sim.join(node, [0]));
+        sim.run_for(ms(30_000));
+        sim.apply(&Fault::Partition(vec![0, 1, 2, 4]));
+        assert_eq!(copies_at_barrier(&mut sim, 100), 3, "{seed}");
+    }
+}
+
 #[test]
 fn barrier_does_not_count_an_outage_against_the_peers() {
     let mut sim = cluster(1, 4, &Config::lan());
