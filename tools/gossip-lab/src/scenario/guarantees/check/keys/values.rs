@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::model::{Change, Model, Slot};
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Key, Listed};
-use crate::scenario::guarantees::plan::{Fault, FaultKind, Stop};
+use crate::scenario::guarantees::plan::{Fault, FaultKind, Stop, Transport};
 
 /// The time in transit that the protocol allows for, because a record's age does not count it.
 const TRANSIT: Duration = Duration::from_secs(1);
@@ -145,13 +145,20 @@ pub(super) fn no_key_vanishes(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// If `is_slow`, examines only the values that a busy link or a paused relay held up for longer than [`SLOW`].
-/// Otherwise it examines all, and lets those values expire later by their time in transit.
+/// If `is_slow`, examines only the values that a busy link, a paused relay or a stalled stream held up for longer than
+/// [`SLOW`]. Otherwise it examines all, and lets those values expire later by their time in transit.
 pub(super) fn keys_expire_together(run: &Run<'_>, is_slow: bool) -> Verdict {
     let model = Model::new(run);
     let end = run.plan.end();
     let is_busy = !run.plan.is_light();
-    let is_pause = |fault: &Fault| matches!(fault.kind, FaultKind::Pause(_));
+    let is_stall = |fault: &Fault| match fault.kind {
+        FaultKind::Pause(_) => true,
+        // A stream retransmits a record with the age that it had at first.
+        FaultKind::Loss(_) | FaultKind::Partition(_) | FaultKind::Cut(..) => {
+            run.plan.transport != Transport::UdpAlone
+        }
+        _ => false,
+    };
     let mut cases = Cases::default();
     for (process, slot) in model.slots() {
         let stopped = run.process(process).stopped.map_or(end, |(at, _)| at);
@@ -159,8 +166,8 @@ pub(super) fn keys_expire_together(run: &Run<'_>, is_slow: bool) -> Verdict {
             let Some(value) = change.value else { continue };
             let Some(expiry) = model.expiry(value) else { continue };
             let written = model.writes[value].at;
-            let has_paused_relay = run.faults_during(written, change.at).any(is_pause);
-            let is_held_up = (is_busy || has_paused_relay) && change.at > written + SLOW;
+            let has_stall = run.faults_during(written, change.at).any(is_stall);
+            let is_held_up = (is_busy || has_stall) && change.at > written + SLOW;
             let deadline = match (is_slow, is_held_up) {
                 (true, false) => continue,
                 (false, true) => expiry + TRANSIT + (change.at - written),
