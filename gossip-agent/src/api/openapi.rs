@@ -39,7 +39,8 @@ with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready` a
 `/v1/kv-import` has its own size limit, and reports invalid JSON in its stream.
 
 **Readiness.** Routes with the parameter `stale` wait until the agent knows the members or keys that they need, for up \
-to `join.timeout` (10 seconds by default), and then fail with 503. Keys that this agent owns or already has need no wait.
+to `join.timeout` (10 seconds by default), and then fail with 503. Keys that this agent owns or already has need no \
+wait.
 
 **Errors.** An error response is a JSON object whose `error` field describes the problem. A request fails with 503 if \
 its response has not started within 60 seconds.
