@@ -101,24 +101,3 @@ async fn seed_that_only_streams_reach_is_reported_as_blocked_udp() {
     assert_eq!(node.ready(Duration::from_secs(11)).await, Err(NotReady::NoMember));
     assert_eq!(node.why_not_ready(), Some(NotReadyCause::UdpBlocked(seed.local_addr())));
 }
-
-/// Depending on when the partition ends, a probe of the seed gets its reply before or after the seed becomes a member.
-#[tokio::test(start_paused = true)]
-async fn seed_that_responds_late_is_not_awaited_as_a_load_balancer() {
-    let addresses = ["10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"];
-    for partition in (0..24).map(|step| step * Duration::from_millis(500)) {
-        let network = Network::new(1);
-        network.set_latency(Duration::from_millis(10));
-        network.partition([addresses[2]]);
-        let mut nodes = Vec::new();
-        for address in addresses {
-            nodes.push(network.bind(address).seeds(addresses).start().await.unwrap());
-        }
-        sleep(partition).await;
-        network.heal();
-        for node in &nodes {
-            let result = node.ready(Duration::from_secs(60)).await;
-            assert_eq!(result, Ok(()), "{:?} after {partition:?}", node.why_not_ready());
-        }
-    }
-}

@@ -60,6 +60,25 @@ fn removed_load_balancer_is_no_longer_awaited() {
 }
 
 #[test]
+fn seed_that_turns_out_to_be_a_member_is_not_awaited_as_a_load_balancer() {
+    let addresses = ["192.0.2.1:7946", "192.0.2.2:7946", "192.0.2.3:7946"];
+    let start = |address| {
+        let node = start(address, |builder| builder.seeds(addresses));
+        node.1.guard.engine().shared.lock().seed_probes.delegate();
+        node
+    };
+    let mut nodes = vec![start(addresses[0]), start(addresses[1])];
+    run_with(&nodes, Duration::from_secs(6), deliver_datagrams);
+    // The third seed replies to a probe before its first datagram arrives.
+    assert!(finish_probe(nodes[0].1.guard.engine(), |_| Some(vec![0])));
+    let late = addresses[2].parse().unwrap();
+    assert_eq!(gossip(&nodes, 0).why_not_ready(), Some(NotReadyCause::LoadBalancer(late)));
+    nodes.push(start(addresses[2]));
+    run_with(&nodes, Duration::from_secs(15), deliver_datagrams);
+    assert!(gossip(&nodes, 0).is_ready());
+}
+
+#[test]
 fn founder_behind_a_load_balancer_needs_only_the_founding_delay() {
     let nodes = founder();
     let ((), warnings) = capture_warnings(|| run_with(&nodes, Duration::from_secs(5), udp_and_tcp));
