@@ -18,7 +18,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::{Address, Config, Instant, Readiness};
+use gossip_core::{Address, Config, Instant, NodeId, Readiness};
 
 use self::family::unused_family;
 use crate::Node;
@@ -264,7 +264,8 @@ impl Seeds {
         let join = &node.config().join;
         if node.readiness() != Readiness::Ready && !node.is_admitted() {
             let groups = 1 + (node.live_peer_count() / RESOLVERS) as u32;
-            return self.take_due(now, join.timeout.min(join.timeout / 10 * groups), |_| false);
+            let period = join.timeout.min(join.timeout / 10 * groups);
+            return self.take_due(now, until_turn(now, node.local().id(), period), |_| false);
         }
         let live = LazyCell::new(|| live_peers(node));
         self.take_due(now, join.reconnect_interval, |address| live.contains(address))
@@ -334,6 +335,13 @@ impl Seeds {
         let known = std::mem::replace(&mut seed.addresses, addresses);
         seed.addresses.iter().copied().filter(|address| !known.contains(address)).collect()
     }
+}
+
+/// Returns the time until a node's next turn in each period. Nodes that started together would otherwise all resolve at
+/// once, and leave a gap in which an emptied seed founds a cluster.
+fn until_turn(now: Instant, id: NodeId, period: Duration) -> Duration {
+    let phase = u128::from_be_bytes(id.0).wrapping_add(now.as_micros().into()) % period.as_micros();
+    period.saturating_sub(Duration::from_micros(phase as u64))
 }
 
 /// Drops the addresses of this node and of its live peers.

@@ -226,3 +226,15 @@ fn names_are_resolved_each_second_until_the_node_is_ready_and_then_at_each_call(
         [0, 1, 0, 1]
     );
 }
+
+#[test]
+fn nodes_that_start_together_spread_their_lookups_over_the_period() {
+    let period = Duration::from_secs(10);
+    let mut seconds = HashSet::new();
+    for id in (0..80).map(|number| NodeId::from_name(&format!("node-{number}"))) {
+        let first = until_turn(Instant::ORIGIN, id, period);
+        assert_eq!(until_turn(Instant::ORIGIN + first, id, period), period);
+        seconds.insert(first.as_secs());
+    }
+    assert_eq!(seconds.len(), 10);
+}

@@ -38,6 +38,9 @@ const MAX_REMEMBERED: usize = 64;
 /// seconds, and more would fill it.
 const MAX_RETRIED: usize = 8;
 
+/// Limit on the factor by which a large group thins out a member's attempts, whose seed may be its own alone.
+const MAX_GROUPS: usize = 10;
+
 /// Limit on the factor by which the congestion backoff slows a join's retries.
 const MAX_RETRY_FACTOR: u32 = 4;
 
@@ -369,8 +372,17 @@ impl<A: Address> Seeds<A> {
                 interval = interval / 2 + self.rng.within(interval);
             }
             self.next_reconnect = cx.now + interval;
-            self.reconnect(cx);
+            if self.is_sampled(cx.table) {
+                self.reconnect(cx);
+            }
         }
+    }
+
+    /// Decides whether to make the attempt that is due. The members of a large group that is not ready wait for the
+    /// same seeds, so they share the attempts. A longer interval would leave gaps, because they started together.
+    fn is_sampled(&mut self, table: &Table<A>) -> bool {
+        let groups = (1 + table.live_count() / CALLERS).min(MAX_GROUPS);
+        self.is_ready || groups == 1 || self.rng.below(groups) == 0
     }
 
     /// Returns whether this node is alone or not ready.
@@ -381,9 +393,7 @@ impl<A: Address> Seeds<A> {
     /// Returns the time between two attempts.
     fn retry_interval(&self, cx: &Context<'_, A>) -> Duration {
         let interval = cx.config.join.reconnect_interval;
-        // The members of a large group wait for the same seeds, so they share the attempts.
-        let groups = 1 + cx.table.live_count() / CALLERS;
-        let urgent = interval.min(cx.config.detector.probe_interval * groups as u32);
+        let urgent = interval.min(cx.config.detector.probe_interval);
         if self.is_urgent(cx.table) { urgent } else { interval }
     }
 }

@@ -112,6 +112,7 @@ impl Search {
             self.delayed_until.as_mut(),
             self.hints_until.as_mut(),
             self.forced_until.as_mut(),
+            self.restartable_since.as_mut(),
             retry_at,
         ];
         for deadline in optional.into_iter().flatten().chain([&mut self.poll_at]) {

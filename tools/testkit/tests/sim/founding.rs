@@ -1,8 +1,7 @@
 //! When nodes without a ready member found a cluster, and when they must not.
 
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gossip_core::{Config, Readiness, Scope, SearchCause};
@@ -307,19 +306,23 @@ fn only_a_few_members_of_a_large_cluster_call_a_dead_seed() {
 }
 
 #[test]
-fn large_group_that_waits_for_a_dead_seed_slows_its_retries() {
-    let mut sim = nodes(81, 1);
-    sim.crash(0);
-    (1..81).for_each(|node| sim.set_seeds(node, [0, 1]));
-    sim.run_for(LONG);
-    let retries = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&retries);
+fn large_group_shares_its_retries_but_reaches_each_dead_seed_within_the_delay() {
+    let mut sim = nodes(82, 1);
+    (0..2).for_each(|node| sim.crash(node));
+    (2..82).for_each(|node| sim.set_seeds(node, 0..3));
+    sim.run_for(2 * DELAY);
+    let retries = Arc::new(Mutex::new(Vec::new()));
+    let recorded = Arc::clone(&retries);
     sim.tap(move |packet| {
-        counter.fetch_add((packet.place == Place::NobodyThere).into(), Ordering::Relaxed);
+        if packet.place == Place::NobodyThere {
+            recorded.lock().unwrap().push(packet.node);
+        }
     });
-    sim.run_for(100 * SECOND);
-    let per_second = retries.load(Ordering::Relaxed) / 100;
-    assert!((4..16).contains(&per_second), "{per_second}");
+    for _ in 0..10 {
+        sim.run_for(DELAY - SECOND);
+        let retries = std::mem::take(&mut *retries.lock().unwrap());
+        assert!(retries.len() < 64 && retries.contains(&0) && retries.contains(&1), "{retries:?}");
+    }
 }
 
 #[test]
