@@ -13,7 +13,7 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::gate::Need;
-use super::input::{AgentState, Input, Name};
+use super::input::{AgentState, Input, Name, Options};
 use crate::api_types::{
     Info, Join, Joined, MIN_ID_PREFIX, Reach, RoundTrip, Spread, TagChange, Tags, Why,
 };
@@ -25,6 +25,15 @@ use crate::state::{Agent, name_of, problems};
 pub(super) struct Named {
     /// Member name, id, or id prefix of at least four digits. An ambiguous value returns 409.
     member: String,
+}
+
+/// The query parameter that ends a measurement early.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Extent {
+    /// Stop as soon as one member has responded.
+    #[serde(default)]
+    first: bool,
 }
 
 /// Show the agent's status
@@ -212,9 +221,12 @@ pub(super) async fn change_tags(
 }
 
 /// Measure the RTT to every other live member
-#[utoipa::path(get, path = "/v1/rtt", responses((status = 200, body = [RoundTrip])))]
-pub(super) async fn round_trips(State(agent): AgentState) -> ApiResult<Json<Vec<RoundTrip>>> {
-    Ok(Json(diagnostics::round_trips(&agent).await?))
+#[utoipa::path(get, path = "/v1/rtt", params(Extent), responses((status = 200, body = [RoundTrip])))]
+pub(super) async fn round_trips(
+    State(agent): AgentState,
+    Options(Extent { first }): Options<Extent>,
+) -> ApiResult<Json<Vec<RoundTrip>>> {
+    Ok(Json(diagnostics::round_trips(&agent, first).await?))
 }
 
 /// Probe the links between all members

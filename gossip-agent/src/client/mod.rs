@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 pub(crate) use self::error::{CliError, CliResult};
 use self::messages::Messages;
-use crate::api_types::{Failure, Info, MAX_READINESS_WAIT, Member};
+use crate::api_types::{Failure, Info, MAX_READINESS_WAIT, Member, Ready};
 use crate::cli::{ClientOptions, Stale};
 use crate::util::socket_path;
 
@@ -127,6 +127,14 @@ impl Client {
         // An agent of 0.1.4, which may still run after an upgrade, rejects the parameter.
         let is_open = info.ready || info.version.starts_with("0.1.");
         self.get(if is_open { "/v1/members" } else { "/v1/members?stale=true" }).await
+    }
+
+    /// Returns whether the agent is ready, apart from a vote.
+    pub(crate) async fn has_joined(&self) -> CliResult<bool> {
+        let unavailable = [StatusCode::SERVICE_UNAVAILABLE];
+        let answer =
+            self.request_unless::<Ready>(&unavailable, Method::GET, "/v1/ready?voting=false");
+        Ok(answer.await?.is_ok())
     }
 
     pub(crate) fn address(&self) -> &Address {

@@ -75,9 +75,16 @@ async fn print_problems(client: &Client) {
 /// Makes the agent ready without its silent seeds.
 pub(super) async fn bootstrap(common: &ClientOptions) -> CliResult {
     let client = Client::new(common)?;
-    let before: Info = client.get("/v1/info").await?;
+    let had_joined = client.has_joined().await?;
     client.request(Method::POST, "/v1/bootstrap", Body::None).await?;
-    done(common, if before.ready { "the agent was ready already" } else { "the agent is ready" })
+    done(
+        common,
+        if had_joined {
+            "the agent was in a cluster already"
+        } else {
+            "the agent is in a cluster now"
+        },
+    )
 }
 
 /// Asks whether the agent is ready. The inner error is its reason why not.

@@ -62,11 +62,22 @@ pub(crate) fn measure_rtts(agent: Arc<Agent>) -> impl Future<Output = ()> + Send
     }
 }
 
-/// Measures the RTTs to all other live members now.
-pub(crate) async fn round_trips(agent: &Agent) -> Result<Vec<RoundTrip>, CommandError> {
+/// Measures the RTTs to all other live members now, or only until the `first` has responded.
+pub(crate) async fn round_trips(
+    agent: &Agent,
+    first: bool,
+) -> Result<Vec<RoundTrip>, CommandError> {
     let prober = Prober::new(agent);
-    let trips = stream::iter(peers(agent)).map(|id| round_trip(agent, &prober, id));
-    let mut trips: Vec<_> = trips.buffer_unordered(MAX_OPEN_PROBES).collect().await;
+    let probes = stream::iter(peers(agent)).map(|id| round_trip(agent, &prober, id));
+    let mut probes = probes.buffer_unordered(MAX_OPEN_PROBES);
+    let mut trips = Vec::new();
+    while let Some(trip) = probes.next().await {
+        let is_last = first && trip.rtt_ms.is_some();
+        trips.push(trip);
+        if is_last {
+            break;
+        }
+    }
     if agent.gossip.read(|node| node.is_stopped()) {
         return Err(CommandError::Stopped);
     }

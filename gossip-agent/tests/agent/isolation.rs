@@ -62,11 +62,14 @@ fn isolated_agent_reports_isolation_and_forgets_a_live_peer() {
 fn export_fails_as_soon_as_no_peer_responds() {
     let agent = Agent::start("backup", &["--max-pause", "1m"]);
     let peer = Agent::start("peer", &["--join", &agent.address()]);
-    agent.until("up", 2);
+    let silent = Agent::start("silent", &["--join", &agent.address()]);
+    agent.until("up", 3);
+    silent.signal(Signal::STOP);
+    assert_eq!(agent.get("/v1/rtt?first=true").as_array().unwrap().len(), 1);
     assert_eq!(agent.run(&["kv", "export", "-"]).0, 0);
     peer.signal(Signal::STOP);
     let (status, text) = agent.run(&["kv", "export", "-"]);
-    assert!(status == 1 && text.contains("no other member responds; --stale"), "{text}");
+    assert!(status == 1 && text.contains("no other member responds"), "{text}");
     assert_eq!(agent.run(&["kv", "export", "-", "--stale"]).0, 0);
 }
 

@@ -82,7 +82,7 @@ fn stale_export_warns_and_does_not_empty_a_backup() {
 #[test]
 fn bootstrap_makes_a_working_cluster_of_one() {
     let (agent, _seed) = waiting_agent();
-    for text in ["the agent is ready", "the agent was ready already"] {
+    for text in ["the agent is in a cluster now", "the agent was in a cluster already"] {
         let (status, output) = agent.run(&["bootstrap"]);
         assert_eq!((status, output.trim()), (0, text));
     }

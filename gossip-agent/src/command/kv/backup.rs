@@ -24,7 +24,7 @@ pub(super) async fn export(
     common: &ClientOptions,
 ) -> CliResult {
     let client = Client::gated(common, stale)?;
-    let is_unready = stale.stale && !Client::new(common)?.get::<Info>("/v1/info").await?.ready;
+    let is_unready = stale.stale && !Client::new(common)?.has_joined().await?;
     // Unlike the list of keys, a watch has no size limit, and the agent need not copy its whole store.
     let watch = format!("/v1/kv-watch?prefix={}", url_encode(prefix));
     let mut changes = client.get_stream(&watch).await?;
@@ -63,7 +63,7 @@ pub(super) async fn export(
 
 /// Fails if the agent has been cut off, which it takes some seconds to notice by itself.
 async fn ensure_connected(client: &Client) -> CliResult {
-    let mut trips: Vec<RoundTrip> = client.get("/v1/rtt").await?;
+    let mut trips: Vec<RoundTrip> = client.get("/v1/rtt?first=true").await?;
     trips.retain(|trip| !trip.no_topics);
     if trips.is_empty() || trips.iter().any(|trip| trip.rtt_ms.is_some()) {
         return Ok(());
