@@ -92,7 +92,8 @@ fn founder_is_ready_if_tcp_works_before_udp() {
     run_with(&nodes, Duration::from_secs(20), only_tcp);
     let cause = NotReadyCause::UdpBlocked(ALIAS.parse().unwrap());
     assert_eq!(gossip(&nodes, 0).why_not_ready(), Some(cause));
-    run_with(&nodes, Duration::from_secs(7), udp_and_tcp);
+    // The next retry takes up to 1.5 s, each of the eight backends a step, and the founding delay 5 s.
+    run_with(&nodes, Duration::from_secs(8), udp_and_tcp);
     assert!(gossip(&nodes, 0).is_ready());
 }
 
