@@ -13,6 +13,9 @@ use crate::error::SeedError;
 use crate::resolver::parse_seed;
 use crate::{Node, Report};
 
+/// The longest time between two lookups of a name that has failed in a join, in join timeouts.
+const MAX_RETRY_FACTOR: u32 = 4;
+
 /// The outcome of joining through one seed, returned by [`Gossip::join`](crate::Gossip::join).
 #[derive(Debug)]
 #[non_exhaustive]
@@ -92,6 +95,8 @@ pub(crate) struct Joins {
     unresolved: BTreeSet<String>,
     /// When to resolve those again.
     retry_at: Instant,
+    /// The time from the last attempt to that retry.
+    retry_delay: Duration,
 }
 
 impl Joins {
@@ -104,6 +109,7 @@ impl Joins {
             asked: Vec::new(),
             unresolved: BTreeSet::new(),
             retry_at: Instant::ORIGIN,
+            retry_delay: timeout,
         }
     }
 
@@ -120,6 +126,7 @@ impl Joins {
         let progress = || Progress { resolving, asked: Vec::new(), result: None };
         let seeds: Vec<_> = seeds.into_iter().map(|seed| (seed, progress())).collect();
         if self.unresolved.is_empty() {
+            self.retry_delay = self.timeout;
             self.retry_at = now + self.timeout;
         }
         self.unresolved.extend(seeds.iter().filter(|_| !is_once).map(|(seed, _)| seed.clone()));
@@ -221,7 +228,8 @@ impl Joins {
         if now < self.retry_at {
             return Vec::new();
         }
-        self.retry_at = now + self.timeout;
+        self.retry_delay = (2 * self.retry_delay).min(MAX_RETRY_FACTOR * self.timeout);
+        self.retry_at = now + self.retry_delay;
         self.unresolved.iter().cloned().collect()
     }
 
@@ -335,14 +343,32 @@ mod tests {
         joins.expire(Instant::from_micros(2_999_999));
         assert!(joins.take(ticket).is_none());
         joins.expire(Instant::from_micros(3_000_000));
-        assert_eq!(joins.take_retries(Instant::from_micros(3_000_000)), ["a:1"]);
-        assert_eq!(joins.deadline(), Some(Instant::ORIGIN + 2 * TIMEOUT));
         // The caller no longer waits for the name, which now fails to resolve.
         joins.failed(slot(ticket, 0), unresolved("late"));
         assert_eq!(
             results(&mut joins, ticket),
             ["a:1: cannot resolve the name: the lookup timed out"]
         );
+    }
+
+    #[test]
+    fn retries_of_a_name_back_off_until_it_resolves() {
+        let (mut joins, ticket) = joins(&["a:1"]);
+        joins.forget(ticket);
+        let mut now = Instant::ORIGIN;
+        for factor in [1, 2, 4, 4] {
+            now = now + factor * TIMEOUT;
+            assert_eq!(joins.deadline(), Some(now));
+            let retries = joins.take_retries(now);
+            let ticket = joins.begin(now, retries, false);
+            joins.forget(ticket);
+        }
+        joins.resolved(slot(ticket, 0), "a:1");
+        let ticket = joins.begin(now, ["b:1".to_owned()], false);
+        joins.forget(ticket);
+        assert_eq!(joins.deadline(), Some(now + TIMEOUT));
+        assert_eq!(joins.take_retries(now + TIMEOUT), ["b:1"]);
+        assert_eq!(joins.deadline(), Some(now + 3 * TIMEOUT));
     }
 
     /// Begins a join through a service, and finishes one join of the core for each of these results.
