@@ -232,7 +232,7 @@ impl<A: Address> Node<A> {
         });
     }
 
-    /// Returns how often this node has called a seed that is suspect or gone. The counter wraps.
+    /// Returns how often this node has called a seed that is suspect, silent or unresolved. The counter wraps.
     ///
     /// Resolve seed names again whenever it changes, so that the cluster finds a replaced seed before that founds a
     /// second one. In a large cluster, only a few members do so at a time.

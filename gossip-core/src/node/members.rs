@@ -42,11 +42,12 @@ impl<A: Address> Node<A> {
         self.run_effects();
     }
 
-    /// Replaces the list of seeds that are only saved peers of an earlier run.
+    /// Replaces the list of seeds that are only hints, such as the saved peers of an earlier run.
     ///
     /// Also pass them to [`set_seeds`](Self::set_seeds) or [`join`](Self::join). [`Readiness`] waits for them until
     /// [`JoinConfig::timeout`](crate::JoinConfig::timeout) after the first live peer. Once the node
-    /// [is admitted](Self::is_admitted), an unresponsive one does not delay [`is_settled`](Self::is_settled).
+    /// [is admitted](Self::is_admitted), an unresponsive one does not delay [`is_settled`](Self::is_settled). A ready
+    /// node retries hints, but does not [call](Self::seed_calls) them.
     pub fn set_hints(&mut self, hints: impl IntoIterator<Item = A>) {
         self.membership.seeds.hints = hints.into_iter().map(A::canonical).collect();
     }

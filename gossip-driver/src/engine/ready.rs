@@ -115,6 +115,7 @@ impl State {
         self.lacks_saved_keys = false;
         self.restart_delay = None;
         self.ready_flush = self.keys_writer.as_mut().map(|writer| writer.begin_flush(&self.node));
+        self.apply_hints();
         if self.seeds.restore_families() {
             self.apply_seeds(now, Vec::new());
         }

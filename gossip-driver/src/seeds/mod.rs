@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use gossip_core::{Address, Config, Instant, NodeId, Readiness};
 
-use self::family::unused_family;
+use self::family::{preferred_family, unused_family};
 use crate::Node;
 use crate::resolver::parse_literal;
 
@@ -157,6 +157,15 @@ impl Seeds {
     pub(crate) fn hints(&self) -> impl Iterator<Item = SocketAddr> {
         let seeds = || self.address_lists().flatten().chain(&self.discovery.found);
         self.restored.iter().copied().filter(move |address| !seeds().any(|seed| seed == address))
+    }
+
+    /// Returns the hints of a ready node, which need no calls: saved peers, discovered nodes, and the second address of
+    /// a host whose name has both IP families.
+    pub(crate) fn hints_when_ready(&self, own: &SocketAddr) -> Vec<SocketAddr> {
+        let called: HashSet<_> =
+            self.address_lists().flat_map(|seed| preferred_family(seed, own)).collect();
+        let all = self.addresses().chain(self.discovery.found.iter().copied());
+        all.filter(|address| !called.contains(address)).collect()
     }
 
     /// Returns whether the node discovers all its seeds. It is then one of them, as others discover it.

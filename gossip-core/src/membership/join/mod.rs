@@ -57,7 +57,7 @@ pub(crate) struct Seeds<A> {
     remembered: Vec<A>,
     /// The latest seed that has responded to a join.
     joined: Option<A>,
-    /// The seeds that are only saved peers.
+    /// The seeds that are only hints, such as saved peers.
     pub(crate) hints: Vec<A>,
     /// Whether readiness still waits for them.
     pub(crate) awaits_hints: bool,

@@ -134,17 +134,15 @@ impl<A: Address> Seeds<A> {
 
     /// Returns the seeds to call, or `None` if no call is due. There may be only names that have yet to resolve.
     ///
-    /// A healthy seed does not make the calls to a lost one redundant, because that may not name it in turn. But an
-    /// address without a listed member may then just be another one of a healthy seed.
+    /// A healthy seed does not make the calls to a lost one redundant, because that may not name it in turn. Nor does
+    /// it matter whether a member was ever seen there, because this node may be younger than the loss.
     fn callees<'a>(&'a self, table: &'a Table<A>) -> Option<Vec<&'a A>> {
         if !self.is_ready {
             return None;
         }
-        let is_healthy = |seed| self.leads_to(table, seed, &|slot| slot.status() == Status::Up);
-        let has_healthy = self.callable(table).any(is_healthy);
-        let is_lost = |seed: &&'a A| !is_healthy(seed) && (!has_healthy || is_listed(table, seed));
+        let is_lost = |seed: &&A| !self.leads_to(table, seed, &|slot| slot.status() == Status::Up);
         let lost = Vec::from_iter(self.callable(table).filter(is_lost));
-        (!lost.is_empty() || (!has_healthy && self.unresolved > 0)).then_some(lost)
+        (!lost.is_empty() || self.unresolved > 0).then_some(lost)
     }
 
     /// Contacts the next lost seed, if this node is in the sample that does. A seed that has restarted without its data

@@ -112,6 +112,29 @@ fn name_must_respond_at_all_its_addresses_of_one_ip_family() {
 }
 
 #[test]
+fn member_calls_a_silent_address_of_a_name_only_in_its_own_ip_family() {
+    for (silent, is_called) in [("[::1]:1", false), ("127.0.0.3:1", true)] {
+        let nodes = [start(SEED, |builder| builder), with_name("127.0.0.2:1", &[silent, SEED])];
+        run(&nodes, LONG);
+        assert!(gossip(&nodes, 1).is_ready());
+        let calls = nodes[1].1.guard.engine().shared.lock().node.seed_calls();
+        assert_eq!(calls > 0, is_called, "{silent}");
+    }
+}
+
+#[test]
+fn member_does_not_call_a_discovered_address() {
+    let nodes = cluster(2, &Config::lan());
+    let shared = &nodes[1].1.guard.engine().shared;
+    shared.command(|state, now| {
+        state.seeds.discovery.found = vec!["127.0.0.3:1".parse().unwrap()];
+        state.apply_seeds(now, Vec::new());
+    });
+    run(&nodes, LONG);
+    assert_eq!(shared.lock().node.seed_calls(), 0);
+}
+
+#[test]
 fn join_through_a_name_that_did_not_resolve_is_repeated() {
     let nodes = [start(SEED, |builder| builder), start("127.0.0.2:1", |builder| builder)];
     // The first lookup never ends. An address takes the place of the name, so that the second one succeeds.

@@ -255,11 +255,45 @@ fn members_with_a_healthy_seed_call_one_that_names_nobody() {
 }
 
 #[test]
-fn members_with_a_healthy_seed_do_not_call_an_address_without_a_member() {
+fn members_call_a_seed_that_they_no_longer_list_or_never_have() {
+    for are_restarted in [false, true] {
+        let mut sim = nodes(3, 1);
+        (1..3).for_each(|node| sim.set_seeds(node, 0..3));
+        sim.bootstrap(0);
+        set(&mut sim, 0, "limit");
+        sim.run_for(DELAY);
+        sim.crash(0);
+        sim.run_for(Config::lan().members.retention + LONG);
+        for node in (1..3).filter(|_| are_restarted) {
+            sim.restart(node);
+            time_to_ready(&mut sim, node..node + 1, 1);
+            sim.run_for(LONG);
+        }
+        sim.restart(0);
+        assert!(time_to_ready(&mut sim, 0..1, 1) < DELAY / 2, "{are_restarted}");
+    }
+}
+
+#[test]
+fn members_with_a_healthy_seed_resolve_a_name_that_has_no_address() {
+    let mut sim = nodes(2, 1);
+    (0..2).for_each(|node| sim.set_seeds(node, [0]));
+    time_to_ready(&mut sim, 0..2, 0);
+    sim.command(1, |node, _| node.expect_seeds(true));
+    sim.run_for(DELAY);
+    assert!((4..=5).contains(&sim.node(1).seed_calls()));
+}
+
+#[test]
+fn members_do_not_call_hints() {
     let mut sim = nodes(3, 1);
     sim.crash(2);
-    (0..2).for_each(|node| sim.set_seeds(node, 0..3));
-    sim.bootstrap(0);
+    let hint = sim.address(2);
+    for node in 0..2 {
+        sim.command(node, |node, _| node.set_hints([hint]));
+        sim.set_seeds(node, 0..3);
+    }
+    time_to_ready(&mut sim, 0..2, 0);
     sim.run_for(LONG);
     assert_eq!([0, 1].map(|node| sim.node(node).seed_calls()), [0, 0]);
 }

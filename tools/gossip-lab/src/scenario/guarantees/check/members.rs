@@ -269,11 +269,11 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Returns whether a member among the seeds of a process does not run in the end, or it has only a dead seed.
+/// Returns whether a member among the seeds of a process does not run in the end, or it has a dead seed.
 fn has_lost_a_seed(run: &Run<'_>, process: usize) -> bool {
     let member = run.process(process).member;
     let mut seeds = run.plan.seeds_of(member);
-    (seeds.is_empty() && run.plan.dead_seed_of(member).is_some())
+    run.plan.dead_seed_of(member).is_some()
         || seeds.any(|seed| run.survivors().all(|it| run.process(it).member != seed))
 }
 

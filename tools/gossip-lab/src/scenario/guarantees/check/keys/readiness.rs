@@ -10,7 +10,7 @@ use crate::scenario::guarantees::plan::{FORMED, LoadKind};
 /// The time for which the default settings let an existing cluster find an emptied seed.
 const FOUNDING_DELAY: Duration = Duration::from_secs(5);
 
-/// The number of members that call their seeds in each second, if none of those is healthy.
+/// The number of members that call a lost seed in each second.
 const CALLERS: usize = 8;
 
 /// How much later than the node itself an application may learn that it is ready, from its probe.
@@ -127,14 +127,12 @@ fn is_majority(run: &Run<'_>, member: usize, responses: usize) -> bool {
     seeds == 0 || 2 * responses > seeds
 }
 
-/// Returns whether holders without another seed were in reach of a process during its whole founding delay.
+/// Returns whether holders with this seed were in reach of a process during its whole founding delay.
 fn is_called(run: &Run<'_>, process: usize, at: Duration, holders: &[usize]) -> bool {
     let member = run.process(process).member;
     let is_caller = |holder: &&usize| {
         let seeds = run.plan.seeds_of(run.process(**holder).member);
-        seeds.contains(&member)
-            && holders.iter().all(|&it| !seeds.contains(&run.process(it).member))
-            && run.is_clear(**holder, process, at - FOUNDING_DELAY, at)
+        seeds.contains(&member) && run.is_clear(**holder, process, at - FOUNDING_DELAY, at)
     };
     // In a large cluster, only a sample calls.
     let callers = holders.iter().filter(is_caller).count();
