@@ -232,13 +232,20 @@ impl<A: Address> Node<A> {
         });
     }
 
-    /// Returns how often this node has called a seed that is suspect, silent or unresolved. The counter wraps.
+    /// Returns how often this node has called its [lost](Self::lost_seeds) or unresolved seeds. The counter wraps.
     ///
-    /// Resolve seed names again whenever it changes, so that the cluster finds a replaced seed before that founds a
+    /// Resolve their names again whenever it changes, so that the cluster finds a replaced seed before that founds a
     /// second one. In a large cluster, only a few members do so at a time.
     #[must_use]
     pub fn seed_calls(&self) -> u32 {
         self.membership.seeds.calls
+    }
+
+    /// Returns the seeds that a ready node calls, because they are suspect or silent. It never calls
+    /// [hints](Self::set_hints).
+    #[must_use]
+    pub fn lost_seeds(&self) -> Vec<A> {
+        self.membership.seeds.lost(&self.membership.state.table)
     }
 
     /// Returns whether a [`join`](Self::join) still waits for a response from any of its seeds.

@@ -45,7 +45,7 @@ impl State {
         let has_barrier =
             self.waiters.advance(now, &mut self.node, is_running, is_joining, &mut self.log);
         self.report_cause(now);
-        let needs_lookup = self.seeds.follow_calls(now, self.node.seed_calls());
+        let needs_lookup = self.seeds.follow_calls(now, &mut self.node);
         has_barrier || has_changed || needs_lookup || deadline != self.node.poll_timeout()
     }
 
@@ -115,7 +115,6 @@ impl State {
         self.lacks_saved_keys = false;
         self.restart_delay = None;
         self.ready_flush = self.keys_writer.as_mut().map(|writer| writer.begin_flush(&self.node));
-        self.apply_hints();
         if self.seeds.restore_families() {
             self.apply_seeds(now, Vec::new());
         }
@@ -171,7 +170,10 @@ impl State {
     /// Returns the configured seeds that have been silent for longer than a join or a restart takes.
     pub(super) fn failed_seeds(&self) -> Vec<SocketAddr> {
         let Self { node, seeds, .. } = self;
-        let silent = if node.has_pending_join() { Vec::new() } else { node.awaited_seeds() };
+        if node.has_pending_join() {
+            return Vec::new();
+        }
+        let silent = [node.awaited_seeds(), seeds.spare.clone()].concat();
         let has_just_departed = |seed: &SocketAddr| {
             let members = node.members().filter(|member| member.address() == seed);
             let mut absences = members.filter_map(|member| node.absence(&member.id()));

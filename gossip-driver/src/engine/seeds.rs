@@ -170,21 +170,12 @@ impl State {
             self.node.forget_seed(seed);
             self.seed_probes.forget_balancer(&seed);
         }
-        self.apply_hints();
+        self.seeds.apply_hints(&mut self.node);
         // The join comes first, so that the node does not contact its seeds twice.
         if !fresh.is_empty() {
             self.begin_join(now, fresh);
         }
         self.node.set_seeds(now, seeds);
-    }
-
-    /// Tells the core which of its seeds are only hints.
-    pub(super) fn apply_hints(&mut self) {
-        if self.is_joined {
-            self.node.set_hints(self.seeds.hints_when_ready(self.node.local().address()));
-        } else {
-            self.node.set_hints(self.seeds.hints());
-        }
     }
 }
 

@@ -62,9 +62,11 @@ impl<S> Builder<S> {
     /// The node joins in the background, and one reachable seed is enough. Use [`Gossip::ready`](crate::Gossip::ready)
     /// to wait for the join, or [`Gossip::join`](crate::Gossip::join) to get the outcome for each seed.
     ///
-    /// While a seed is not a live member, the node resolves its name again and retries it every
-    /// [`JoinConfig::reconnect_interval`](gossip_core::config::JoinConfig::reconnect_interval). It resolves the other
-    /// seeds every eight intervals, and joins through any new address that has no live member.
+    /// While a seed is not a healthy member, the node resolves its name again and retries it every second or two (a
+    /// tenth of [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout)). In a large cluster, only a few
+    /// members do so at a time. The node resolves the other names after eight times
+    /// [`JoinConfig::reconnect_interval`](gossip_core::config::JoinConfig::reconnect_interval), and joins through any
+    /// new address that has no live member.
     /// [`Gossip::set_seeds`](crate::Gossip::set_seeds) replaces the seeds at run time.
     ///
     /// The node emits a [`Warning`](crate::Warning) once if a name does not resolve, or if no seed responds within

@@ -34,16 +34,6 @@ pub(crate) fn unused_family(seed: &[SocketAddr], silent: &[SocketAddr]) -> Vec<S
     seed.iter().copied().filter(|address| address.is_ipv4() != used.is_ipv4()).collect()
 }
 
-/// Iterates over a seed's addresses in the IP family of `own`, or over all if it has none there.
-pub(crate) fn preferred_family<'a>(
-    seed: &'a [SocketAddr],
-    own: &SocketAddr,
-) -> impl Iterator<Item = &'a SocketAddr> {
-    let fits = |address: &SocketAddr| address.is_ipv4() == own.is_ipv4();
-    let has_choice = seed.iter().any(fits);
-    seed.iter().filter(move |address| !has_choice || fits(address))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use gossip_core::{Address, Config, Instant, NodeId, Readiness};
 
-use self::family::{preferred_family, unused_family};
+use self::family::unused_family;
 use crate::Node;
 use crate::resolver::parse_literal;
 
@@ -56,6 +56,9 @@ pub(crate) struct Seeds {
     joined: Vec<Vec<SocketAddr>>,
     /// The addresses that readiness must not wait for, because their seed has responded in the other IP family.
     unused: Vec<SocketAddr>,
+    /// The addresses without a member that a ready node does not call, because their seed is healthy in the other IP
+    /// family.
+    pub(crate) spare: Vec<SocketAddr>,
     /// The core's count of [calls](gossip_core::Node::seed_calls) when the names were last made due.
     calls: u32,
 }
@@ -159,13 +162,21 @@ impl Seeds {
         self.restored.iter().copied().filter(move |address| !seeds().any(|seed| seed == address))
     }
 
-    /// Returns the hints of a ready node, which need no calls: saved peers, discovered nodes, and the second address of
-    /// a host whose name has both IP families.
-    pub(crate) fn hints_when_ready(&self, own: &SocketAddr) -> Vec<SocketAddr> {
-        let called: HashSet<_> =
-            self.address_lists().flat_map(|seed| preferred_family(seed, own)).collect();
-        let all = self.addresses().chain(self.discovery.found.iter().copied());
-        all.filter(|address| !called.contains(address)).collect()
+    /// Tells the core which of its seeds are only hints. A ready node does not call those, so they then include
+    /// discovered nodes, and the [`spare`](Self::spare) addresses.
+    pub(crate) fn apply_hints(&mut self, node: &mut Node) {
+        let mut hints = Vec::from_iter(self.hints());
+        if node.readiness() == Readiness::Ready {
+            let is_configured = |address| self.address_lists().any(|seed| seed.contains(address));
+            hints.extend(self.discovery.found.iter().filter(|address| !is_configured(address)));
+        }
+        node.set_hints(hints.iter().copied());
+        let lost = node.lost_seeds();
+        let is_listed = |address: &SocketAddr| node.members().any(|it| it.address() == address);
+        let unused = self.address_lists().flat_map(|name| unused_family(name, &lost));
+        self.spare =
+            unused.filter(|address| lost.contains(address) && !is_listed(address)).collect();
+        node.set_hints(hints.iter().chain(&self.spare).copied());
     }
 
     /// Returns whether the node discovers all its seeds. It is then one of them, as others discover it.
@@ -227,16 +238,29 @@ impl Seeds {
         names.map(|seed| &*seed.name)
     }
 
-    /// Makes all names due if the core has called a seed since the last time. Returns whether there are any.
-    pub(crate) fn follow_calls(&mut self, now: Instant, calls: u32) -> bool {
-        if std::mem::replace(&mut self.calls, calls) == calls || self.deadline.is_none() {
+    /// Makes the names of lost seeds due if the core has called since the last time. Returns whether there are any.
+    pub(crate) fn follow_calls(&mut self, now: Instant, node: &mut Node) -> bool {
+        let calls = node.seed_calls();
+        if std::mem::replace(&mut self.calls, calls) == calls {
             return false;
         }
-        self.deadline = Some(now);
-        for seed in &mut self.seeds {
-            seed.next = seed.next.map(|_| now);
+        // A seed may have been lost or found in one IP family.
+        self.apply_hints(node);
+        self.hasten(now, &node.lost_seeds())
+    }
+
+    /// Makes the names due that have no address, or a `lost` one. Returns whether there are any.
+    fn hasten(&mut self, now: Instant, lost: &[SocketAddr]) -> bool {
+        let mut has_due = false;
+        for Seed { addresses, next, .. } in &mut self.seeds {
+            let is_lost = addresses.is_empty() || addresses.iter().any(|it| lost.contains(it));
+            if is_lost && let Some(next) = next {
+                *next = now;
+                self.deadline = Some(now);
+                has_due = true;
+            }
         }
-        true
+        has_due
     }
 
     /// Returns whether a name still waits for its first addresses. A name that does not resolve

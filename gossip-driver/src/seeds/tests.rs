@@ -210,21 +210,31 @@ fn restored_members_serve_as_seeds_temporarily() {
 }
 
 #[test]
-fn names_are_resolved_each_second_until_the_node_is_ready_and_then_at_each_call() {
+fn names_are_resolved_each_second_until_the_node_is_ready_and_then_while_they_are_lost() {
     let (mut seeds, mut ready) = (seeds(&["a:1"]), node());
     meet(&mut ready, "10.0.0.2:2");
-    let mut lookups = |second, node: &Node, calls| {
+    let mut lookups = |second, node: &Node, lost: &[&str]| {
         let now = Instant::ORIGIN + Duration::from_secs(second);
-        seeds.follow_calls(now, calls);
+        seeds.hasten(now, &Vec::from_iter(lost.iter().map(|it| address(it))));
         let names = seeds.take_names(now, node);
         found(&mut seeds, node, "a:1", &["10.0.0.2:2"]);
         names.len()
     };
-    assert_eq!([0, 1, 2].map(|second| lookups(second, &unready_node(), 0)), [1; 3]);
-    assert_eq!(
-        [(3, 0), (4, 1), (5, 1), (6, 2)].map(|(second, calls)| lookups(second, &ready, calls)),
-        [0, 1, 0, 1]
-    );
+    assert_eq!([0, 1, 2].map(|second| lookups(second, &unready_node(), &[])), [1; 3]);
+    assert_eq!(lookups(3, &ready, &[]), 0);
+    assert_eq!(lookups(4, &ready, &["10.0.0.2:2"]), 1);
+    assert_eq!(lookups(5, &ready, &["10.0.0.9:2"]), 0, "another seed is lost");
+}
+
+#[test]
+fn each_call_makes_an_unresolved_name_due_once() {
+    let (mut seeds, mut node) = (seeds(&["a:1"]), node());
+    meet(&mut node, "10.0.0.2:2");
+    node.expect_seeds(true);
+    assert!(!seeds.follow_calls(Instant::ORIGIN, &mut node));
+    let now = node.poll_timeout().unwrap();
+    node.handle_timeout(now);
+    assert_eq!([(); 2].map(|()| seeds.follow_calls(now, &mut node)), [true, false]);
 }
 
 #[test]

@@ -34,7 +34,7 @@ use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeI
 /// Maximum number of seeds from earlier joins that a node keeps retrying.
 const MAX_REMEMBERED: usize = 64;
 
-/// Maximum number of seeds that a join retries at once. Datagrams for hosts that are down stay in the socket buffer for
+/// Maximum number of seeds that a node retries at once. Datagrams for hosts that are down stay in the socket buffer for
 /// seconds, and more would fill it.
 const MAX_RETRIED: usize = 8;
 
@@ -78,7 +78,7 @@ pub(crate) struct Seeds<A> {
     /// Whether a ready member has admitted this node.
     pub(crate) is_admitted: bool,
     is_ready: bool,
-    /// Number of calls to lost seeds. It wraps.
+    /// Number of rounds of calls to lost seeds. It wraps.
     pub(crate) calls: u32,
     /// When to make the next call, if a seed was lost at the last timeout.
     next_call: Option<Instant>,

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{Seeds, join_effect};
+use super::{MAX_RETRIED, Seeds, join_effect};
 use crate::member::{Slot, Table};
 use crate::membership::context::Context;
 use crate::{Address, Config, NodeId, Status};
@@ -132,32 +132,36 @@ impl<A: Address> Seeds<A> {
         configured.chain(joined)
     }
 
-    /// Returns the seeds to call, or `None` if no call is due. There may be only names that have yet to resolve.
+    /// Returns the seeds that this node calls.
     ///
     /// A healthy seed does not make the calls to a lost one redundant, because that may not name it in turn. Nor does
     /// it matter whether a member was ever seen there, because this node may be younger than the loss.
-    fn callees<'a>(&'a self, table: &'a Table<A>) -> Option<Vec<&'a A>> {
+    pub(crate) fn lost(&self, table: &Table<A>) -> Vec<A> {
         if !self.is_ready {
-            return None;
+            return Vec::new();
         }
-        let is_lost = |seed: &&A| !self.leads_to(table, seed, &|slot| slot.status() == Status::Up);
-        let lost = Vec::from_iter(self.callable(table).filter(is_lost));
-        (!lost.is_empty() || self.unresolved > 0).then_some(lost)
+        let is_healthy = |seed| self.leads_to(table, seed, &|slot| slot.status() == Status::Up);
+        self.callable(table).filter(|seed| !is_healthy(seed)).cloned().collect()
     }
 
-    /// Contacts the next lost seed, if this node is in the sample that does. A seed that has restarted without its data
-    /// would otherwise found a second cluster. Returns whether any is lost.
+    /// Contacts the next lost seeds, if this node is in the sample that does. A seed that has restarted without its data
+    /// would otherwise found a second cluster. Returns whether any is lost, or has yet to resolve.
     pub(super) fn call(&mut self, cx: &mut Context<'_, A>) -> bool {
-        let Some(callees) = self.callees(cx.table) else { return false };
-        let seed = callees.get(self.calls as usize % callees.len().max(1)).copied().cloned();
+        let lost = self.lost(cx.table);
+        if !self.is_ready || (lost.is_empty() && self.unresolved == 0) {
+            return false;
+        }
         if self.rng.below(cx.table.live_count() + 1) >= CALLERS {
             return true;
         }
-        self.calls = self.calls.wrapping_add(1);
-        if let Some(seed) = &seed {
+        // Each seed gets two calls in the founding delay, even if others are gone for good.
+        let count = lost.len().div_ceil(2).min(MAX_RETRIED);
+        for offset in 0..count {
+            let index = (self.calls as usize).wrapping_mul(count).wrapping_add(offset);
             // The seed may only be suspect, so its welcome must not start a catch-up.
-            cx.push(join_effect(seed, self.poll_nonce()));
+            cx.push(join_effect(&lost[index % lost.len()], self.poll_nonce()));
         }
+        self.calls = self.calls.wrapping_add(1);
         true
     }
 }

@@ -111,15 +111,40 @@ fn name_must_respond_at_all_its_addresses_of_one_ip_family() {
     assert!(gossip(&nodes, 1).is_ready());
 }
 
+/// Returns the seeds that a node calls.
+fn lost_seeds(node: &(SocketAddr, Prepared)) -> Vec<String> {
+    let lost = node.1.guard.engine().shared.lock().node.lost_seeds();
+    lost.iter().map(ToString::to_string).collect()
+}
+
 #[test]
-fn member_calls_a_silent_address_of_a_name_only_in_its_own_ip_family() {
-    for (silent, is_called) in [("[::1]:1", false), ("127.0.0.3:1", true)] {
-        let nodes = [start(SEED, |builder| builder), with_name("127.0.0.2:1", &[silent, SEED])];
+fn member_calls_the_other_ip_family_of_a_name_only_while_the_seed_is_lost() {
+    for (seed, spare) in [(SEED, "[::1]:1"), ("[::1]:1", SEED)] {
+        let mut nodes =
+            vec![with_name("127.0.0.2:1", &[spare, seed]), start(seed, |builder| builder)];
         run(&nodes, LONG);
-        assert!(gossip(&nodes, 1).is_ready());
-        let calls = nodes[1].1.guard.engine().shared.lock().node.seed_calls();
-        assert_eq!(calls > 0, is_called, "{silent}");
+        assert!(gossip(&nodes, 0).is_ready());
+        assert_eq!(lost_seeds(&nodes[0]), [""; 0]);
+        assert_eq!(gossip(&nodes, 0).current_warnings(), []);
+        run(&nodes[..1], LONG / 10);
+        assert_eq!(lost_seeds(&nodes[0]), [spare, seed]);
+        nodes[1].1.guard.engine().link.clock.advance(LONG / 10);
+        run(&nodes, LONG);
+        assert_eq!(lost_seeds(&nodes.remove(0)), [""; 0]);
     }
+}
+
+#[test]
+fn dead_host_of_a_name_with_both_ip_families_is_called_and_reported() {
+    let dead = "127.0.0.3:1";
+    let addresses = ["[::1]:1", "[::3]:1", SEED, dead];
+    let nodes = [with_name("127.0.0.2:1", &addresses), start(SEED, |builder| builder)];
+    let shared = &nodes[0].1.guard.engine().shared;
+    // The core then no longer counts hints as silent.
+    shared.command(|state, now| state.node.restore_readiness(now, true));
+    run(&nodes, LONG);
+    assert_eq!(lost_seeds(&nodes[0]), [dead]);
+    assert_eq!(shared.lock().failed_seeds(), [dead.parse().unwrap()]);
 }
 
 #[test]

@@ -275,6 +275,22 @@ fn members_call_a_seed_that_they_no_longer_list_or_never_have() {
 }
 
 #[test]
+fn seeds_that_are_gone_for_good_do_not_crowd_out_the_calls_to_another() {
+    for phase in 0..16 {
+        let mut sim = nodes(17, 1);
+        (2..17).for_each(|node| sim.crash(node));
+        sim.set_seeds(1, 0..17);
+        sim.bootstrap(0);
+        set(&mut sim, 0, "limit");
+        time_to_ready(&mut sim, 1..2, 1);
+        sim.crash(0);
+        sim.run_for(LONG + phase * SECOND);
+        sim.restart(0);
+        assert!(time_to_ready(&mut sim, 0..1, 1) < DELAY / 2, "{phase}");
+    }
+}
+
+#[test]
 fn members_with_a_healthy_seed_resolve_a_name_that_has_no_address() {
     let mut sim = nodes(2, 1);
     (0..2).for_each(|node| sim.set_seeds(node, [0]));

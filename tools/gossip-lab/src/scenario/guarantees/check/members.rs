@@ -235,7 +235,7 @@ fn tags_spread_again(run: &Run<'_>) -> Verdict {
     latency_recovers(run, samples.filter(|it| run.process(it.to).is_ready_by(it.begun)))
 }
 
-/// The most that a member that has lost a seed may spend on its one call per second.
+/// The most that a member may spend on a call per second. It makes one for every two lost seeds.
 const CALL_BYTES: f64 = 600.0;
 
 /// The same for a member that is not ready, which retries its seeds, polls two peers and answers their polls.
@@ -250,12 +250,10 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
     }
     let rest = run.plan.rest();
     let allowance = |process| {
-        if !run.process(process).is_ready_by(rest) {
-            SEARCH_BYTES
-        } else if has_lost_a_seed(run, process) {
-            CALL_BYTES
+        if run.process(process).is_ready_by(rest) {
+            CALL_BYTES * count_lost_seeds(run, process).div_ceil(2) as f64
         } else {
-            0.0
+            SEARCH_BYTES
         }
     };
     let calls = run.survivors().map(allowance).sum::<f64>() / run.survivors().count().max(1) as f64;
@@ -269,12 +267,12 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Returns whether a member among the seeds of a process does not run in the end, or it has a dead seed.
-fn has_lost_a_seed(run: &Run<'_>, process: usize) -> bool {
+/// Returns the number of seeds of a process that are dead from the start, or do not run in the end.
+fn count_lost_seeds(run: &Run<'_>, process: usize) -> usize {
     let member = run.process(process).member;
-    let mut seeds = run.plan.seeds_of(member);
-    run.plan.dead_seed_of(member).is_some()
-        || seeds.any(|seed| run.survivors().all(|it| run.process(it).member != seed))
+    let is_lost = |seed: &usize| run.survivors().all(|it| run.process(it).member != *seed);
+    run.plan.seeds_of(member).filter(is_lost).count()
+        + usize::from(run.plan.dead_seed_of(member).is_some())
 }
 
 /// Returns the mean traffic of the processes that run during this time and have a peer.
