@@ -154,10 +154,12 @@ impl<A: Address> Seeds<A> {
         if self.rng.below(cx.table.live_count() + 1) >= CALLERS {
             return true;
         }
-        // Each seed gets two calls in the founding delay, even if others are gone for good.
+        // Up to 16 seeds each get two calls in the founding delay, even if the others are gone for good.
         let count = lost.len().div_ceil(2).min(MAX_RETRIED);
+        // A member of a large cluster rarely calls twice, so they must not all begin with the same seeds.
+        let round = self.calls.wrapping_add(self.nonce) as usize;
         for offset in 0..count {
-            let index = (self.calls as usize).wrapping_mul(count).wrapping_add(offset);
+            let index = round % lost.len() * count + offset;
             // The seed may only be suspect, so its welcome must not start a catch-up.
             cx.push(join_effect(&lost[index % lost.len()], self.poll_nonce()));
         }

@@ -291,6 +291,21 @@ fn seeds_that_are_gone_for_good_do_not_crowd_out_the_calls_to_another() {
 }
 
 #[test]
+fn first_calls_of_the_members_go_to_different_seeds() {
+    for lost in 0..2 {
+        let mut sim = nodes(60, 1);
+        (0..2).for_each(|node| sim.crash(node));
+        (2..60).for_each(|node| sim.set_seeds(node, [2]));
+        time_to_ready(&mut sim, 2..60, 0);
+        sim.restart(lost);
+        (2..60).for_each(|node| sim.set_seeds(node, 0..3));
+        let is_found = |sim: &Sim| sim.node(lost).live_peer_count() > 0;
+        sim.run_until(DELAY / 2, is_found).unwrap();
+        assert!((2..60).all(|node| sim.node(node).seed_calls() <= 1), "{lost}");
+    }
+}
+
+#[test]
 fn members_with_a_healthy_seed_resolve_a_name_that_has_no_address() {
     let mut sim = nodes(2, 1);
     (0..2).for_each(|node| sim.set_seeds(node, [0]));
