@@ -1,5 +1,6 @@
 //! Seeds that a UDP socket cannot reach because of their IP version.
 
+use std::cmp::Ordering;
 use std::net::SocketAddr;
 
 use gossip_core::Address;
@@ -25,18 +26,30 @@ pub(crate) fn is_one_node(seed: &[SocketAddr], is_own: impl Fn(&SocketAddr) -> b
     })
 }
 
-/// Returns a seed's addresses in the other IP family than the first that is not `silent`. They lead to the same hosts,
-/// or to none.
+/// Returns a seed's addresses in the IP family of which fewer have responded. They lead to the same hosts, or to none.
 pub(crate) fn unused_family(seed: &[SocketAddr], silent: &[SocketAddr]) -> Vec<SocketAddr> {
-    let Some(used) = seed.iter().find(|address| !silent.contains(address)) else {
-        return Vec::new();
-    };
-    seed.iter().copied().filter(|address| address.is_ipv4() != used.is_ipv4()).collect()
+    let (v4, v6): (Vec<_>, Vec<_>) = seed.iter().copied().partition(SocketAddr::is_ipv4);
+    let responses = |family: &[SocketAddr]| family.iter().filter(|it| !silent.contains(it)).count();
+    match responses(&v4).cmp(&responses(&v6)) {
+        Ordering::Less => v4,
+        Ordering::Greater => v6,
+        Ordering::Equal => Vec::new(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn family_with_fewer_responses_is_unused() {
+        let seed = ["[fd00::1]:1", "[fd00::2]:1", "10.0.0.1:1", "10.0.0.2:1"];
+        let seed @ [_, b6, a4, b4] = seed.map(|text| text.parse().unwrap());
+        assert_eq!(unused_family(&seed, &[b6]), seed[..2]);
+        assert_eq!(unused_family(&seed, &[b6, a4, b4]), seed[2..]);
+        assert_eq!(unused_family(&seed, &[b6, b4]), [], "the silent host may listen in either");
+        assert_eq!(unused_family(&seed, &seed), []);
+    }
 
     #[test]
     fn one_address_of_the_sockets_family_is_enough() {

@@ -47,7 +47,7 @@ pub(crate) struct Seeds {
     retention: Duration,
     /// Time for the first resolution of a name.
     timeout: Duration,
-    /// When to look for names to resolve; `None` without names.
+    /// When to look for names without a member; `None` without names.
     deadline: Option<Instant>,
     pub(crate) discovery: discovery::Discovery,
     /// The seeds that the core has got last.
@@ -256,7 +256,6 @@ impl Seeds {
             let is_lost = addresses.is_empty() || addresses.iter().any(|it| lost.contains(it));
             if is_lost && let Some(next) = next {
                 *next = now;
-                self.deadline = Some(now);
                 has_due = true;
             }
         }
@@ -271,8 +270,8 @@ impl Seeds {
 
     /// Returns when to call [`take_names`](Self::take_names) and [`expire`](Self::expire).
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        let joining = self.seeds.iter().filter_map(|seed| seed.joining_until);
-        joining.chain(self.deadline).chain(self.restored_until).min()
+        let times = self.seeds.iter().flat_map(|seed| [seed.joining_until, seed.next]).flatten();
+        times.chain(self.deadline).chain(self.restored_until).min()
     }
 
     /// Expires the first resolution of names, and the members from the snapshot. Returns whether it dropped those
@@ -304,21 +303,21 @@ impl Seeds {
         self.take_due(now, join.reconnect_interval, |address| live.contains(address))
     }
 
-    /// Takes the names that are due for a refresh, or that have no address for which `serves` returns `true`. Checks
-    /// once per `interval`.
+    /// Takes the names that are due for a refresh, and once per `interval` those that have no address for which
+    /// `serves` returns `true`.
     pub(crate) fn take_due(
         &mut self,
         now: Instant,
         interval: Duration,
         serves: impl Fn(&SocketAddr) -> bool,
     ) -> Vec<String> {
-        if self.deadline.is_none_or(|deadline| deadline > now) {
-            return Vec::new();
+        let is_turn = self.deadline.is_some_and(|deadline| deadline <= now);
+        if is_turn {
+            self.deadline = Some(now + interval);
         }
-        self.deadline = Some(now + interval);
         let mut names = Vec::new();
         for Seed { name, addresses, next, .. } in &mut self.seeds {
-            let absent = || !addresses.iter().any(&serves);
+            let absent = || is_turn && !addresses.iter().any(&serves);
             if next.take_if(|next| *next <= now || absent()).is_some() {
                 names.push(name.clone());
             }

@@ -227,6 +227,19 @@ fn names_are_resolved_each_second_until_the_node_is_ready_and_then_while_they_ar
 }
 
 #[test]
+fn lost_name_is_resolved_without_one_that_leads_to_this_node() {
+    let (mut seeds, mut node) = (seeds(&["own:1", "lost:1"]), node());
+    meet(&mut node, "10.0.0.2:2");
+    assert_eq!(seeds.take_names(Instant::ORIGIN, &node).len(), 2);
+    found(&mut seeds, &node, "own:1", &[&node.local().address().to_string()]);
+    found(&mut seeds, &node, "lost:1", &["10.0.0.9:2"]);
+    let now = Instant::ORIGIN + Duration::from_secs(1);
+    seeds.hasten(now, &[address("10.0.0.9:2")]);
+    assert_eq!(seeds.deadline(), Some(now));
+    assert_eq!(seeds.take_names(now, &node), ["lost:1"]);
+}
+
+#[test]
 fn each_call_makes_an_unresolved_name_due_once() {
     let (mut seeds, mut node) = (seeds(&["a:1"]), node());
     meet(&mut node, "10.0.0.2:2");

@@ -81,10 +81,7 @@ fn leave_right_after_the_start_delivers_the_writes_or_reports_their_loss() {
 /// Starts a node with the seed `seeds.test:1`, which resolves to these addresses.
 fn with_name(own: &str, addresses: &[&str]) -> (SocketAddr, Prepared) {
     let node = start(own, |builder| builder.seeds(["seeds.test:1"]));
-    // This keeps the node from making lookups of its own.
-    let engine = node.1.guard.engine();
-    engine.shared.command(|state, now| state.seeds.take_due(now, LONG * 100, |_| false));
-    resolve(engine, addresses);
+    resolve(node.1.guard.engine(), addresses);
     node
 }
 
@@ -93,6 +90,8 @@ fn resolve(engine: &Engine, addresses: &[&str]) {
         "seeds.test:1",
         Ok(addresses.iter().map(|it| it.parse().unwrap()).collect()),
     );
+    // The node takes the next lookup to be in progress, and so makes none of its own.
+    engine.shared.command(|state, now| state.seeds.take_due(now + LONG * 100, LONG, |_| false));
 }
 
 #[test]
