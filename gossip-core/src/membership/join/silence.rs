@@ -144,8 +144,8 @@ impl<A: Address> Seeds<A> {
         self.callable(table).filter(|seed| !is_healthy(seed)).cloned().collect()
     }
 
-    /// Contacts the next lost seeds, if this node is in the sample that does. A seed that has restarted without its data
-    /// would otherwise found a second cluster. Returns whether any is lost, or has yet to resolve.
+    /// Contacts the next lost seeds, if this node is in the sample that does. A seed that has restarted without its
+    /// data would otherwise found a second cluster. Returns whether any is lost, or has yet to resolve.
     pub(super) fn call(&mut self, cx: &mut Context<'_, A>) -> bool {
         let lost = self.lost(cx.table);
         if !self.is_ready || (lost.is_empty() && self.unresolved == 0) {
