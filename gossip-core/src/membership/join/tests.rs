@@ -146,6 +146,8 @@ fn reconnect_alternates_between_dead_and_absent_seeds() {
     let mut world = World::new(Config::lan(), 3);
     let mut seeds = seeds(&world);
     seeds.set(&mut world.cx(), [2, 50].into());
+    // A hint gets no calls.
+    seeds.hints = [50].into();
     world.accuse(1, crate::member::Level::Dead, 9);
     let mut dead = 0;
     let mut absent = 0;
