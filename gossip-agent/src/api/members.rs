@@ -30,7 +30,6 @@ pub(super) struct Named {
 /// The query parameter that ends a measurement early.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
 pub(super) struct Extent {
     /// Stop as soon as one member has responded.
     #[serde(default)]

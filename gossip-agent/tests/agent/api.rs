@@ -185,7 +185,6 @@ fn invalid_requests_get_advice() {
         ("POST", "/v1/query", r#"{"name":"a","tag":{}}"#, 400, "unknown field `tag`"),
         ("GET", "/v1/kv/a", "", 404, "gossip kv ls"),
         ("GET", "/v1/kv?prefx=a", "", 400, "unknown field `prefx`"),
-        ("GET", "/v1/rtt?frist=true", "", 400, "unknown field `frist`"),
         ("GET", "/v1/members?state=dead", "", 400, "unknown field `state`"),
         ("GET", "/v1/members?status=up,failed", "", 400, "up, leaving, suspect, dead, left"),
         ("PUT", "/v1/kv/a?ttl_ms=soon", "", 400, "ttl_ms"),
