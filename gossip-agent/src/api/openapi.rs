@@ -35,8 +35,8 @@ docs/agent/http.md for an introduction.
 configured token, which returns 403 for a cross-origin request or a `Host` header that does not name the local machine.
 
 **Requests.** Bodies are limited to 1 MiB, and JSON bodies need no `Content-Type`. Unknown JSON fields are rejected \
-with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready` and routes that have no parameters. \
-`/v1/kv-import` has its own size limit, and reports invalid JSON in its stream.
+with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready`, `/v1/rtt` and routes that have no \
+parameters. `/v1/kv-import` has its own size limit, and reports invalid JSON in its stream.
 
 **Readiness.** Routes with the parameter `stale` wait until the agent knows the members or keys that they need, for up \
 to `join.timeout` (10 seconds by default), and then fail with 503. Keys that this agent owns or already has need no \
