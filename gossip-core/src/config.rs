@@ -429,7 +429,7 @@ pub struct RequestsConfig {
     /// Presets: 1 MiB.
     pub max_frame: usize,
     /// The maximum number of outgoing requests in flight, including those for anti-entropy and probes. Range: 1 to
-    /// 4,096. Unless you lower it, the adapters add a [reserve](crate::Node::enable_request_reserve) of 192.
+    /// 4,096. Unless you lower it, members with few requests get a reserve of another 192.
     ///
     /// Presets: 64.
     pub max_in_flight: usize,

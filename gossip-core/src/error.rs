@@ -113,14 +113,13 @@ pub enum CommandError {
     Malformed,
     /// Too many operations are in progress. The limit depends on the command:
     ///
-    /// - [`send`](crate::Node::send): [`RequestsConfig::max_in_flight`](crate::RequestsConfig::max_in_flight) requests
-    ///   are in flight, or [`QueuesConfig::max_transmits`](crate::QueuesConfig::max_transmits) datagrams are queued.
-    ///   Retry after [`MessageEvent::Delivered`](crate::MessageEvent::Delivered) or
+    /// - [`send`](crate::Node::send): [`RequestsConfig::max_in_flight`](crate::RequestsConfig::max_in_flight) similar
+    ///   sends to that member are unfinished, or [`QueuesConfig::max_transmits`](crate::QueuesConfig::max_transmits)
+    ///   datagrams are queued. Retry after [`MessageEvent::Delivered`](crate::MessageEvent::Delivered) or
     ///   [`Failed`](crate::MessageEvent::Failed), or after you have drained the queue.
     /// - [`query`](crate::Node::query): 64 queries, or `queues.max_pending`, are open. Retry when one finishes.
-    /// - [`call`](crate::Node::call): see [`call_bottleneck`](crate::Node::call_bottleneck).
-    /// - [`answer`](crate::Node::answer): too many large responses or requests are in flight, or the retransmit
-    ///   buffer for responses is full (4 MiB for queries, 16 MiB for calls).
+    /// - [`call`](crate::Node::call), [`answer`](crate::Node::answer) and any reliable send: their queue is
+    ///   [full](crate::Node::lift_queue_limit). Retry when one ends.
     /// - [`publish`](crate::Node::publish): the send buffer or the [retransmit
     ///   buffer](crate::BroadcastConfig::window_bytes) is full. Retry after
     ///   [`TopicEvent::Ready`](crate::TopicEvent::Ready), and also after [`Event::Lagged`](crate::Event::Lagged),

@@ -164,6 +164,7 @@ pub mod lease;
 mod member;
 mod membership;
 mod node;
+mod outgoing;
 #[cfg(all(feature = "precompiled", not(test)))]
 #[doc(hidden)]
 pub mod precompiled;
@@ -194,6 +195,7 @@ pub use membership::readiness::{Readiness, SearchCause};
 pub use node::keys::{Keys, Value};
 pub use node::owners::Owners;
 pub use node::{Local, Node, NodeBuilder};
+pub use outgoing::Timeout;
 pub use seal::key::SealKey;
 pub use seal::ring::KeyRing;
 #[doc(no_inline)]
@@ -208,7 +210,6 @@ pub use time::Instant;
 pub use topics::query::Targets;
 pub use transport::Transmit;
 pub use transport::requests::{Request, RequestId, RequestInfo};
-pub use transport::slots::Bottleneck;
 
 /// Types for encryption and signed mode: encryption keys, modes, certificates and admission policies.
 pub mod security {

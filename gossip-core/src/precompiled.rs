@@ -21,7 +21,6 @@ pub fn instances() {
         <Node>::handle_timeout as _,
         <Node>::poll_request as _,
         <Node>::poll_transmit as _,
-        <Node>::retry_request as _,
         <Swarm>::new as _,
         <Swarm>::handle_datagram as _,
         <Swarm>::handle_timeout as _,

@@ -30,7 +30,7 @@ pub enum MessageEvent {
         id: SendId,
     },
     /// A reliable send was not acknowledged. The payload may still have arrived, unless [`Refused`](Self::Refused)
-    /// preceded this event.
+    /// or [`Unsent`](Self::Unsent) preceded this event.
     Failed {
         /// The id returned by [`Node::send`](crate::Node::send).
         id: SendId,
@@ -39,6 +39,13 @@ pub enum MessageEvent {
     ///
     /// You can retry without causing a duplicate. A [`Failed`](Self::Failed) event follows.
     Refused {
+        /// The id returned by [`Node::send`](crate::Node::send).
+        id: SendId,
+    },
+    /// A reliable send ended before it reached its receiver: it waited in the queue, or got no connection.
+    ///
+    /// You can retry without causing a duplicate. A [`Failed`](Self::Failed) event follows.
+    Unsent {
         /// The id returned by [`Node::send`](crate::Node::send).
         id: SendId,
     },
@@ -52,6 +59,7 @@ impl Display for MessageEvent {
             Self::Delivered { .. } => f.write_str("a message was delivered"),
             Self::Failed { .. } => f.write_str("a message was not acknowledged"),
             Self::Refused { .. } => f.write_str("a message was refused"),
+            Self::Unsent { .. } => f.write_str("a message was not sent"),
         }
     }
 }
@@ -67,6 +75,7 @@ impl Debug for MessageEvent {
             Self::Delivered { id } => f.debug_struct("Delivered").field("id", id).finish(),
             Self::Failed { id } => f.debug_struct("Failed").field("id", id).finish(),
             Self::Refused { id } => f.debug_struct("Refused").field("id", id).finish(),
+            Self::Unsent { id } => f.debug_struct("Unsent").field("id", id).finish(),
         }
     }
 }

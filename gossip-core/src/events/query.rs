@@ -67,6 +67,12 @@ pub enum QueryEvent {
         /// The member that is leaving.
         from: NodeId,
     },
+    /// A call from this node ended while it waited in the queue, so it is safe to retry.
+    /// [`Finished`](Self::Finished) follows, and lists the member as silent.
+    Unsent {
+        /// The id of the call.
+        id: QueryId,
+    },
 }
 
 /// Writes one line, with at most 64 bytes of a payload.
@@ -80,6 +86,7 @@ impl Display for QueryEvent {
                 write!(f, "{from:.8} responded with {}", Bytes(payload))
             }
             Self::Refused { from, .. } => write!(f, "{from:.8} is leaving and refused a call"),
+            Self::Unsent { .. } => f.write_str("a call was not sent"),
             Self::Finished { answered, declined, silent, .. } => {
                 let silent = silent.len();
                 write!(
@@ -108,6 +115,7 @@ impl Debug for QueryEvent {
                 .field("from", from)
                 .field("payload", &Bytes(payload))
                 .finish(),
+            Self::Unsent { id } => f.debug_struct("Unsent").field("id", id).finish(),
             Self::Refused { id, from } => {
                 f.debug_struct("Refused").field("id", id).field("from", from).finish()
             }

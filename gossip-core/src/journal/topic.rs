@@ -38,10 +38,6 @@ impl Topic {
         Self { short, check: 0 }
     }
 
-    pub(crate) fn to_bits(self) -> u64 {
-        u64::from(self.check) << 32 | u64::from(self.short)
-    }
-
     /// Returns whether both may be the same topic. An unknown check matches any other.
     pub(crate) fn matches(self, other: Self) -> bool {
         self.short == other.short

@@ -8,7 +8,6 @@ use crate::id::encoded_len;
 use crate::member::limits::{max_address, max_meta};
 use crate::member::{Accusation, Level};
 use crate::transport::draft::Draft;
-use crate::transport::requests::RequestKind;
 use crate::{Address, CommandError, JoinId, NodeId, Tags};
 
 impl<A: Address> Membership<A> {
@@ -40,9 +39,7 @@ impl<A: Address> Membership<A> {
 
     /// Returns whether any application or protocol data is still undelivered. A graceful leave waits for it.
     pub(super) fn has_undelivered_data(&self, protocols: &Protocols<'_, A>) -> bool {
-        self.has_backlog
-            || self.state.transport.requests.kinds().any(RequestKind::is_application_data)
-            || protocols.have_undelivered_data(self.state.now)
+        self.has_backlog || protocols.have_undelivered_data(self.state.now)
     }
 
     pub(crate) fn is_leaving(&self) -> bool {

@@ -123,6 +123,16 @@ impl<A> Context<'_, A> {
     pub(crate) fn has_event_headroom(&self) -> bool {
         self.events.has_headroom(2 * self.config.requests.max_frame)
     }
+
+    /// Like [`has_event_headroom`](Self::has_event_headroom), for a deferrable payload of this length.
+    pub(crate) fn has_room_for_payload(&self, len: usize) -> bool {
+        self.events.has_headroom(len + self.config.requests.max_frame)
+    }
+
+    /// Returns whether the event queue has room for the outcome of an operation that can also end later.
+    pub(crate) fn has_room_for_outcomes(&self) -> bool {
+        self.events.has_room_for_outcomes()
+    }
 }
 
 impl<A: Address> Context<'_, A> {

@@ -24,7 +24,7 @@ impl<A: Address> Membership<A> {
             self.state.table.presume(self.state.now, &id, Some(Presumption::Dead));
             self.detector.on_presumed(&mut self.state.cx(), id, connection);
             debug!(self.state, "presuming that {id:.8} is dead");
-            self.report(id, before, None);
+            self.report(protocols, id, before, None);
             self.cx().fail_requests_to(id);
             protocols.notify(self, Notice::PresumedDead { id });
         }
@@ -38,20 +38,25 @@ impl<A: Address> Membership<A> {
     }
 
     /// Ends the presumption of death for a member that has responded.
-    pub(super) fn relist(&mut self, id: NodeId) {
+    pub(super) fn relist(&mut self, protocols: &mut Protocols<'_, A>, id: NodeId) {
         if self.state.table.is_presumed(&id) {
             self.state.table.presume(self.state.now, &id, None);
             self.detector.on_found(&mut self.state.cx(), &id);
-            self.report(id, Some(Status::Dead), None);
+            self.report(protocols, id, Some(Status::Dead), None);
         }
     }
 
     /// Reports a record change to the application. Returns `false` if a presumption hides it.
-    pub(super) fn show_change(&mut self, id: NodeId, change: Change) -> bool {
+    pub(super) fn show_change(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        id: NodeId,
+        change: Change,
+    ) -> bool {
         let Some(presumption) =
             self.state.table.get(&id).and_then(|slot| slot.member.presumption())
         else {
-            self.report(id, change.before, change.visible);
+            self.report(protocols, id, change.before, change.visible);
             return true;
         };
         let has_rejoined = change.after.is_live() && !change.before.is_some_and(Status::is_live);
@@ -64,13 +69,18 @@ impl<A: Address> Membership<A> {
             return false;
         }
         self.state.table.presume(self.state.now, &id, None);
-        self.report(id, Some(Status::Dead), None);
+        self.report(protocols, id, Some(Status::Dead), None);
         true
     }
 
-    /// Applies a change to the application's sends, and emits its events: first for the claim, then for the status.
-    fn report(&mut self, id: NodeId, before: Option<Status>, visible: Option<Changes>) {
-        (self.review_sends)(&mut self.state, id);
+    /// Announces a change, and emits its events: first for the claim, then for the status.
+    fn report(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        id: NodeId,
+        before: Option<Status>,
+        visible: Option<Changes>,
+    ) {
         let Some(slot) = self.state.table.get(&id) else { return };
         let member = slot.member.clone();
         let after = member.status();
@@ -78,6 +88,9 @@ impl<A: Address> Membership<A> {
             debug!(self.state, "member {id:.8} at {:?} has status {after}", member.address());
         }
         let was_live = before.is_some_and(Status::is_live);
+        if !(was_live && after.is_live()) || visible.is_some_and(|changes| changes.restarted) {
+            protocols.notify(self, Notice::LivenessChanged { id });
+        }
         if after.is_live() && !was_live {
             self.emit(Event::Member(MemberEvent::Up { member: member.clone() }));
         } else if after.is_live()

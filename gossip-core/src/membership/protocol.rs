@@ -19,17 +19,20 @@ use crate::{Instant, NodeId};
 /// A protocol on top of membership. It calls its `base` directly, and `base` calls it back through this trait.
 pub(crate) trait Protocol<A> {
     /// Checks that one of this protocol's messages is well formed.
-    fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError>;
+    fn check(&self, _kind: u8, _body: &[u8]) -> Result<(), ReadError> {
+        Err(ReadError::Unknown)
+    }
 
     /// Handles a message of this protocol.
     fn on_message(
         &mut self,
-        base: &mut Membership<A>,
-        kind: u8,
-        body: &[u8],
-        source: &Source<'_, A>,
-        reply: &mut Reply,
-    );
+        _: &mut Membership<A>,
+        _kind: u8,
+        _body: &[u8],
+        _: &Source<'_, A>,
+        _: &mut Reply,
+    ) {
+    }
 
     /// Sends the replies that have accumulated while handling one datagram or frame.
     fn finish_reply(&mut self, _: &mut Membership<A>, _: &Source<'_, A>, _: &mut Reply) {}
@@ -68,11 +71,12 @@ pub(crate) trait Protocol<A> {
     /// Appends this protocol's data to a ping or ack.
     fn piggyback(
         &mut self,
-        base: &mut Membership<A>,
-        to: Option<NodeId>,
-        is_ping: bool,
-        writer: &mut Writer<'_>,
-    );
+        _: &mut Membership<A>,
+        _to: Option<NodeId>,
+        _is_ping: bool,
+        _: &mut Writer<'_>,
+    ) {
+    }
 
     /// Returns the records that this protocol replicates, and their rumours. Pings and acks have room for the digest of
     /// one such set, and advertise its old rumours.
@@ -98,6 +102,8 @@ pub(crate) enum Notice<'a> {
     MemberChanged { id: NodeId, change: &'a Change },
     /// The application sees a member as dead, although its record stays live.
     PresumedDead { id: NodeId },
+    /// The application sees a member depart, return or restart.
+    LivenessChanged { id: NodeId },
     /// A member was dropped from the table, or its retention has ended.
     MemberRemoved { id: NodeId },
     /// A member has a new value of an annotation.
@@ -133,7 +139,7 @@ pub(crate) enum Notice<'a> {
 }
 
 /// A node's attached protocols, borrowed for one call.
-pub(crate) struct Protocols<'a, A>(pub(crate) [Option<&'a mut dyn Protocol<A>>; 3]);
+pub(crate) struct Protocols<'a, A>(pub(crate) [Option<&'a mut dyn Protocol<A>>; 4]);
 
 impl<'a, A> Protocols<'a, A> {
     pub(crate) fn iter_mut(

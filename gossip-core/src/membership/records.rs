@@ -236,7 +236,7 @@ impl<A: Address> Membership<A> {
         if should_spread && let Some(round) = round {
             self.spread(id, round, from);
         }
-        let is_shown = self.show_change(id, change);
+        let is_shown = self.show_change(protocols, id, change);
         protocols.notify(self, Notice::MemberChanged { id, change: &change });
         if change.forgotten && is_shown {
             self.emit(Event::Member(MemberEvent::Forgotten { id }));

@@ -80,7 +80,7 @@ impl<A: Address> Membership<A> {
             Effect::Accuse { id, accusation } => self.accuse(protocols, id, &accusation),
             Effect::ApplyVerdict { id, verdict } => self.apply_verdict(protocols, id, &verdict),
             Effect::PresumeDead { id, connection } => self.presume_dead(protocols, id, connection),
-            Effect::Relist { id } => self.relist(id),
+            Effect::Relist { id } => self.relist(protocols, id),
             Effect::Spread { id } => self.spread(id, 0, None),
             Effect::SpreadOwn => {
                 self.replication.reconciler.on_change();

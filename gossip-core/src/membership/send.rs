@@ -6,7 +6,7 @@ use super::effect::Effect;
 use crate::replica::Set;
 use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
 use crate::transport::outbox::Outgoing;
-use crate::transport::requests::RequestKind;
+use crate::transport::requests::{InFlight, RequestKind};
 use crate::transport::slots::{Traffic, Usage};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Instant, NodeId};
@@ -53,43 +53,14 @@ impl<A: Address> Context<'_, A> {
         self.transport.requests.start(deadline, None, self.config, stats, usage, kind)
     }
 
-    /// Starts a request with application data, whose caller waits until `end`.
-    pub(crate) fn request_with_data(
-        &mut self,
-        usage: Usage,
-        kind: RequestKind,
-        deadline: Instant,
-        end: Instant,
-    ) -> bool {
-        let requests = &mut self.transport.requests;
-        let operation = requests.slots.begin_operation(usage, self.now..end);
-        requests.start(deadline, Some(operation), self.config, &mut self.stats.traffic, usage, kind)
-    }
-
-    /// Starts a request for a query that ends at `end`, if there is room. A retry does not start a second one, which
-    /// would compete with the first for the link.
-    pub(crate) fn request_once(&mut self, usage: Usage, kind: RequestKind, end: Instant) {
-        let requests = &self.transport.requests;
-        if self.now < end
-            && requests.slots.find(self.now, usage).is_ok()
-            && !requests.kinds().any(|other| other.carries_the_same_as(&kind))
-        {
-            // A slow link needs a long attempt, and a stalled connection needs time for another.
-            let timeout = end.saturating_duration_since(self.now) * 3 / 4;
-            let timeout =
-                timeout.max(self.config.requests.timeout).min(self.config.requests.max_timeout());
-            // A late call still has its effect, but nobody reads a late answer.
-            let deadline = match kind {
-                RequestKind::Answer(_) => end.min(self.now + timeout),
-                _ => self.now + timeout,
-            };
-            self.request_with_data(usage, kind, deadline, end);
-        }
-    }
-
-    /// Fails the requests to a member that has died, except for probes and reliable sends.
+    /// Fails the requests to a member that has died, except for probes. TCP backs off during an outage, so a send that
+    /// outlasts the death needs a new connection.
     pub(super) fn fail_requests_to(&mut self, member: NodeId) {
-        while let Some(request) = self.transport.requests.pop_to(member) {
+        self.fail_requests(&|request| request.to == member && !request.kind.is_probe());
+    }
+
+    pub(crate) fn fail_requests(&mut self, matches: &dyn Fn(&InFlight) -> bool) {
+        while let Some(request) = self.transport.requests.pop_matching(matches) {
             self.push(Effect::RequestFailed(request.into()));
         }
     }

@@ -6,6 +6,7 @@ use core::mem::ManuallyDrop;
 use crate::Address;
 use crate::keys::ReplicatedKeys;
 use crate::membership::protocol::{Protocol, Protocols};
+use crate::outgoing::Outgoing;
 use crate::seal::Seal;
 use crate::seal::envelope::{Envelopes, Plain};
 use crate::topics::Topics;
@@ -74,6 +75,7 @@ pub(super) enum ProtocolId {
     Keys,
     Topics,
     Seal,
+    Outgoing,
 }
 
 /// The optional protocols of a node.
@@ -82,6 +84,7 @@ pub(super) struct Attachments<A> {
     pub(super) keys: Attached<ReplicatedKeys, A>,
     pub(super) topics: Attached<Topics, A>,
     pub(super) seal: Attached<Seal, A>,
+    pub(super) outgoing: Attached<Outgoing, A>,
     as_envelopes: Option<AsEnvelopes<A>>,
     plain: Plain,
 }
@@ -91,6 +94,7 @@ impl<A: Address> Attachments<A> {
         keys: Attached(None),
         topics: Attached(None),
         seal: Attached(None),
+        outgoing: Attached(None),
         as_envelopes: None,
         plain: Plain,
     };
@@ -105,6 +109,7 @@ impl<A: Address> Attachments<A> {
             ProtocolId::Keys => self.keys.as_dyn(),
             ProtocolId::Topics => self.topics.as_dyn(),
             ProtocolId::Seal => self.seal.as_dyn(),
+            ProtocolId::Outgoing => self.outgoing.as_dyn(),
         }
     }
 
@@ -113,6 +118,7 @@ impl<A: Address> Attachments<A> {
             ProtocolId::Keys => self.keys.as_dyn_mut(),
             ProtocolId::Topics => self.topics.as_dyn_mut(),
             ProtocolId::Seal => self.seal.as_dyn_mut(),
+            ProtocolId::Outgoing => self.outgoing.as_dyn_mut(),
         }
     }
 
@@ -121,7 +127,12 @@ impl<A: Address> Attachments<A> {
     pub(super) fn all(&mut self) -> Protocols<'_, A> {
         let has_key = self.seal.get().is_some_and(|seal| !seal.is_off());
         let seal = if has_key { self.seal.as_dyn_mut() } else { None };
-        Protocols([self.keys.as_dyn_mut(), seal, self.topics.as_dyn_mut()])
+        Protocols([
+            self.keys.as_dyn_mut(),
+            seal,
+            self.topics.as_dyn_mut(),
+            self.outgoing.as_dyn_mut(),
+        ])
     }
 
     /// Returns the layer that decodes and encodes the envelopes of datagrams and frames.

@@ -192,6 +192,7 @@ impl<A: Address> NodeBuilder<A> {
             next_deadline: None,
             wall_clock: WallTime::default(),
             reply_drafts: Vec::new(),
+            serve_queue: |_| false,
         };
         for attach in [keys, topics, seal].into_iter().flatten() {
             attach(&mut node, &mut setup);

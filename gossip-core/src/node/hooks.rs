@@ -4,12 +4,11 @@ use alloc::vec::Vec;
 
 use crate::id::ShortId;
 use crate::transport::draft::Draft;
-use crate::transport::slots::MAX_PER_CLASS;
 use crate::transport::source::{Reply, Source, Via};
 use crate::wire::{Channel, ENVELOPE, SEALED};
 use crate::{
-    Address, Bottleneck, ConnectionOutcome, Instant, Member, Node, NodeId, QuestionId, Reject,
-    RequestId, RequestInfo, SealKeyId, SealMode, Topic,
+    Address, ConnectionOutcome, Instant, Member, Node, NodeId, QuestionId, Reject, RequestId,
+    RequestInfo, SealKeyId, SealMode,
 };
 
 /// **Hooks for drivers**: connection handling, backpressure, seed discovery and the keys file. An application rarely
@@ -24,13 +23,16 @@ impl<A: Address> Node<A> {
         self.membership.state.transport.requests.info(id)
     }
 
-    /// Reports that the connection for the request `id` was [accepted](ConnectionOutcome::Accepted) or
-    /// [refused](ConnectionOutcome::Refused).
+    /// Reports that the connection for the request `id` was [accepted](ConnectionOutcome::Accepted),
+    /// [refused](ConnectionOutcome::Refused), or [failed otherwise](ConnectionOutcome::Unanswered) to open.
     ///
     /// This input is optional. It lets the failure detector tell a stalled process from a crashed one; see
     /// [`DetectorConfig::connection_evidence`](crate::DetectorConfig::connection_evidence). Call it as soon as
-    /// `connect` returns, before any TLS handshake, and only for a new connection. The request stays in flight, so
-    /// follow a refusal with [`retry_request`](Self::retry_request). The node infers the other outcomes.
+    /// `connect` returns, before any TLS handshake, and only for a new connection.
+    ///
+    /// A failure also tells the node that the request's frame has not left, and a refusal ends the sends to a dead
+    /// member. The request stays in flight, so follow either with
+    /// [`handle_request_failed`](Self::handle_request_failed).
     #[inline(never)]
     pub fn handle_connection(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
         self.command(now, |base, _| base.on_connection(id, outcome));
@@ -106,53 +108,6 @@ impl<A: Address> Node<A> {
         self.membership.seeds.on_foreign(&from.clone().canonical());
     }
 
-    /// Returns the limit that a new reliable send to `to` should wait for, or `None` if it can start now.
-    ///
-    /// The limits are 16 requests in flight to one member, and three quarters of
-    /// [`max_in_flight`](crate::RequestsConfig::max_in_flight) in total. Beyond that total, a member can use the
-    /// [reserve](Self::enable_request_reserve), or else another eighth for its only request. [`send`](Self::send)
-    /// does not enforce these limits. [`send_reliable`](Self::send_reliable) and [`call`](Self::call) do, but count the
-    /// 16 for each size class.
-    #[must_use]
-    pub fn request_bottleneck(&self, to: NodeId) -> Option<Bottleneck> {
-        let slots = &self.membership.state.transport.requests.slots;
-        slots.find_for(to, slots.of_member(to).len() < MAX_PER_CLASS).err()
-    }
-
-    /// Returns the concurrency limit that a [call](Self::call) of `len` bytes must wait for, or `None` if it can start
-    /// now.
-    ///
-    /// Calls larger than [`max_question`](Self::max_question) use a stream, and are subject to additional limits:
-    ///
-    /// | Scope | All calls | Calls over a stream |
-    /// | --- | --- | --- |
-    /// | one topic on one member | a window of up to 96 open calls | 4 MiB of open calls |
-    /// | one member | 128 open calls | [16 requests or 1 MiB](Self::send_reliable) in flight per size class |
-    /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
-    ///
-    /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and less than
-    /// about twice their usual time. It at least halves when responses arrive too late. Once any topic exceeds 32, each
-    /// may have at most three calls for every unused one of the 128.
-    #[must_use]
-    pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
-        let requests = &self.membership.state.transport.requests;
-        self.attached
-            .topics
-            .get()?
-            .queries
-            .free_slot(self.membership.state.now, self.config(), requests, to, topic, len)
-            .err()
-    }
-
-    /// Allows 192 requests beyond [`max_in_flight`](crate::RequestsConfig::max_in_flight), for members that have few
-    /// in flight.
-    ///
-    /// Calls and reliable sends to healthy members then continue while a hundred others are unresponsive. The adapters
-    /// enable the reserve. This does nothing if `max_in_flight` is below its preset of 64.
-    pub fn enable_request_reserve(&mut self) {
-        self.membership.state.transport.requests.slots.enable_reserve();
-    }
-
     /// Sets whether this node rejects incoming reliable sends, in order to apply backpressure.
     ///
     /// The senders get [`MessageEvent::Refused`](crate::MessageEvent::Refused). A node acknowledges a payload as soon
@@ -162,8 +117,7 @@ impl<A: Address> Node<A> {
         self.membership.refuses_payloads = refuses;
     }
 
-    /// Sets whether the application still has data to send, for example after
-    /// [`CommandError::Busy`](crate::CommandError::Busy).
+    /// Sets whether the application still has data to send.
     ///
     /// [`leave`](Self::leave) waits until the backlog is cleared, within its timeout.
     pub fn set_backlog(&mut self, now: Instant, has_backlog: bool) {

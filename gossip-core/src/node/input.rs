@@ -13,7 +13,7 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::util::log::debug;
 use crate::wire::kind::{KEY_WANT, RECORD, WIDE_RECORD};
 use crate::wire::{Channel, ReadError, Unsealed};
-use crate::{Address, ConnectionOutcome, Instant, Node, Reject, RequestId, Stats};
+use crate::{Address, Instant, Node, Reject, RequestId, Stats};
 
 /// The maximum datagram length on any network.
 const MAX_DATAGRAM: usize = 65_535;
@@ -167,7 +167,8 @@ impl<A: Address> Node<A> {
 
     /// Reports that the request `id` failed, for example because the connection was refused or reset.
     ///
-    /// This does nothing if the request is not in flight.
+    /// A call, a response or a reliable send is retried: after a backoff, [`poll_request`](Self::poll_request) returns
+    /// it as a new request. This does nothing if the request is not in flight.
     #[inline(never)]
     pub fn handle_request_failed(&mut self, now: Instant, id: RequestId) {
         self.command(now, |base, protocols| {
@@ -177,21 +178,14 @@ impl<A: Address> Node<A> {
         });
     }
 
-    /// Reports that the connection for the request `id` failed, and lets the node retry a reliable send.
-    ///
-    /// Use this instead of [`handle_request_failed`](Self::handle_request_failed), which it equals for other requests.
-    /// Pass [`Refused`](ConnectionOutcome::Refused) or [`Unanswered`](ConnectionOutcome::Unanswered) if no byte of the
-    /// frame was written, and otherwise [`Closed`](ConnectionOutcome::Closed).
-    ///
-    /// After a backoff, [`poll_request`](Self::poll_request) returns the retry as a new request. The receiver delivers
-    /// the payload at most once.
+    /// Like [`handle_request_failed`](Self::handle_request_failed), for an error that a retry would repeat, such as a
+    /// rejected certificate. A reliable send fails at once.
     #[inline(never)]
-    pub fn retry_request(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
-        self.command(now, |base, protocols| {
-            if let Some(request) = base.state.transport.requests.close(id) {
-                base.retry_request(protocols, request, outcome);
-            }
-        });
+    pub fn abort_request(&mut self, now: Instant, id: RequestId) {
+        if let Some(request) = self.membership.state.transport.requests.get_mut(id) {
+            request.is_aborted = true;
+        }
+        self.handle_request_failed(now, id);
     }
 
     /// Decrypts and validates a whole datagram or frame before any of it is handled, so that a rejected packet has no

@@ -506,6 +506,9 @@ impl<A: Address> Node<A> {
         if let Some(topics) = self.attached.topics.get_mut() {
             topics.on_clock_step(step);
         }
+        if let Some(outgoing) = self.attached.outgoing.get_mut() {
+            outgoing.set_wall_clock(self.wall_clock);
+        }
         if let Some(keys) = self.attached.keys.get_mut() {
             keys.on_clock_step(&mut self.membership, self.wall_clock, step);
         }

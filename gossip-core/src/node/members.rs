@@ -4,10 +4,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::membership::Membership;
-use crate::transport::slots::{Traffic, Usage};
 use crate::{
-    Address, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId, Readiness,
-    SendId, Stats, Verdict,
+    Address, CommandError, Config, Instant, JoinId, Member, Node, NodeId, Readiness, Stats, Verdict,
 };
 
 /// **Joining and leaving**: finding the cluster through seeds, and stopping.
@@ -365,95 +363,5 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn config(&self) -> &Config {
         &self.membership.state.config
-    }
-}
-
-/// **Direct messages**: best-effort and reliable delivery to one member.
-impl<A: Address> Node<A> {
-    /// Sends `payload` to another member, which receives it as
-    /// [`MessageEvent::Received`](crate::MessageEvent::Received).
-    ///
-    /// [`Delivery::Datagram`] is best effort: the payload can be lost without either side being notified.
-    /// [`Delivery::Request`] is a reliable send over a stream. It delivers the payload at most once, and reports
-    /// [`Delivered`](crate::MessageEvent::Delivered) or [`Failed`](crate::MessageEvent::Failed) with the returned id.
-    /// Neither mode preserves the order of payloads.
-    ///
-    /// A reliable send is retried if the driver uses [`retry_request`](Self::retry_request). It fails at once when its
-    /// member leaves or restarts, or is dead and refuses connections. Any other death may be refuted, so the send continues
-    /// for up to `requests.timeout`.
-    ///
-    /// # Errors
-    ///
-    /// - [`CommandError::TooLarge`] if the payload exceeds [`max_payload`](Self::max_payload).
-    /// - [`CommandError::UnknownMember`], [`CommandError::NotLive`] or [`CommandError::Ourselves`] if `to` is not a
-    ///   live peer.
-    /// - [`CommandError::RequestsDisabled`] for [`Delivery::Request`] if requests are disabled.
-    /// - [`CommandError::Busy`] if too many requests are in flight or too many datagrams are queued.
-    /// - [`CommandError::Stopped`] if this node has stopped.
-    pub fn send(
-        &mut self,
-        now: Instant,
-        to: NodeId,
-        payload: &[u8],
-        delivery: Delivery,
-    ) -> Result<SendId, CommandError> {
-        let timeout = self.config().requests.timeout;
-        self.command(now, |base, _| base.send(to, payload, delivery, timeout, Duration::ZERO))
-    }
-
-    /// Sends `payload` as [`Delivery::Request`], with `timeout` instead of `requests.timeout`.
-    ///
-    /// The timeout is capped at [`RequestsConfig::max_timeout`](crate::RequestsConfig::max_timeout).
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`send`](Self::send).
-    pub fn send_with_timeout(
-        &mut self,
-        now: Instant,
-        to: NodeId,
-        payload: &[u8],
-        timeout: Duration,
-    ) -> Result<SendId, CommandError> {
-        self.command(now, |base, _| {
-            base.send(to, payload, Delivery::Request, timeout, Duration::ZERO)
-        })
-    }
-
-    /// Like [`send_with_timeout`](Self::send_with_timeout), but with backpressure, and the request lasts at least
-    /// `requests.timeout`.
-    ///
-    /// Reliable sends and large calls may each have 16 requests or 1 MiB in flight per member and
-    /// [size class](crate::RequestInfo::size_class). That limit halves when they miss their timeouts, and
-    /// recovers while they are in time. A member gets more than 16 in total only while most slots are free.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`send`](Self::send). `Busy` includes these limits, and those for
-    /// [all members together](Self::request_bottleneck).
-    pub fn send_reliable(
-        &mut self,
-        now: Instant,
-        to: NodeId,
-        payload: &[u8],
-        timeout: Duration,
-    ) -> Result<SendId, CommandError> {
-        let slots = &self.membership.state.transport.requests.slots;
-        slots
-            .find(now, Usage::new(to, Traffic::Send, payload.len()))
-            .or(Err(CommandError::Busy))?;
-        let min_timeout = self.config().requests.timeout;
-        self.command(now, |base, _| base.send(to, payload, Delivery::Request, timeout, min_timeout))
-    }
-
-    /// Returns the maximum payload size for [`send`](Self::send).
-    ///
-    /// By default, this is 1,118 bytes for a datagram and 1,048,494 bytes for a reliable send.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`CommandError::RequestsDisabled`] for [`Delivery::Request`] if requests are disabled.
-    pub fn max_payload(&self, delivery: Delivery) -> Result<usize, CommandError> {
-        delivery.max_payload(self.config())
     }
 }

@@ -16,6 +16,8 @@ mod zones;
 pub(crate) mod keys;
 mod topics;
 
+mod outgoing;
+
 mod seal;
 
 mod hooks;
@@ -95,6 +97,8 @@ pub struct Node<A = core::net::SocketAddr> {
     wall_clock: WallTime,
     /// A reusable buffer for the drafts of a reply frame.
     reply_drafts: Vec<Draft>,
+    /// Serves the queue of calls and sends, once it exists. A program that makes none does not link it.
+    serve_queue: fn(&mut Self) -> bool,
 }
 
 impl<A: Address> Node<A> {
@@ -136,7 +140,17 @@ impl<A: Address> Node<A> {
     /// Runs the queued effects and computes the next deadline. Every input and command ends with it.
     #[inline(never)]
     fn run_effects(&mut self) {
-        self.membership.run_effects(&mut self.attached.all());
+        // This usually saves a round. But a failed request must return to its lane before another takes its slot.
+        if self.membership.state.effects.is_empty() {
+            (self.serve_queue)(self);
+        }
+        loop {
+            self.membership.run_effects(&mut self.attached.all());
+            // Effects can end operations, and the next ones have effects of their own.
+            if !(self.serve_queue)(self) {
+                break;
+            }
+        }
         self.next_deadline = self.compute_deadline();
     }
 
@@ -150,6 +164,7 @@ impl<A: Address> Node<A> {
             self.membership.next_timeout(),
             of(ProtocolId::Keys),
             of(ProtocolId::Topics),
+            of(ProtocolId::Outgoing),
         ])
     }
 }

@@ -39,10 +39,9 @@ impl<A: Address> Node<A> {
     /// Returns the next outgoing request and writes its frame to `buf`, discarding the previous contents.
     ///
     /// Send the frame over a reliable stream and read one frame in reply. Pass the reply to
-    /// [`handle_reply`](Self::handle_reply), or call [`retry_request`](Self::retry_request) or
-    /// [`handle_request_failed`](Self::handle_request_failed) on an error. A request can take until its
-    /// [`deadline`](Request::deadline), so run it concurrently with the main loop. The receiving driver passes the frame
-    /// to [`handle_request`](Self::handle_request).
+    /// [`handle_reply`](Self::handle_reply), or call [`handle_request_failed`](Self::handle_request_failed) on an
+    /// error. A request can take until its [`deadline`](Request::deadline), so run it concurrently with the main loop.
+    /// The receiving driver passes the frame to [`handle_request`](Self::handle_request).
     #[must_use = "a request that is not made fails at its deadline"]
     #[inline(never)]
     pub fn poll_request(&mut self, now: Instant, buf: &mut Vec<u8>) -> Option<Request<A>> {

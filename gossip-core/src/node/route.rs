@@ -31,6 +31,7 @@ pub(super) fn writer(draft: &Draft) -> Option<ProtocolId> {
             Some(ProtocolId::Keys)
         }
         Draft::Broadcast(_) | Draft::Query(_) => Some(ProtocolId::Topics),
+        Draft::Reliable(_) => Some(ProtocolId::Outgoing),
         _ => None,
     }
 }

@@ -124,12 +124,22 @@ impl<A: Address> Node<A> {
     ///
     /// A leaving member [refuses](crate::QueryEvent::Refused) new calls, except its own. It still accepts queries.
     ///
+    /// # Limits
+    ///
+    /// A call waits in a queue while the link is congested, or one of these limits is reached. That counts towards
+    /// `timeout`. Under overload the newest goes first, so that only the excess times out.
+    ///
+    /// | Scope | All calls | Calls above [`max_question`](Self::max_question), which use a stream |
+    /// | --- | --- | --- |
+    /// | one topic on one member | 96 open calls, or three for each unused one of the 128 | 4 MiB of open calls |
+    /// | one member | 128 open calls | 16 requests or 1 MiB in flight per [size class](crate::RequestInfo::size_class) |
+    /// | this node | 1,024 open calls | [`max_in_flight`](crate::RequestsConfig::max_in_flight) |
+    ///
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the payload exceeds [`max_call`](Self::max_call).
     /// - [`CommandError::UnknownMember`] or [`CommandError::NotLive`] if `to` is not a live member.
-    /// - [`CommandError::Busy`] if a [concurrency limit](Self::call_bottleneck) has been reached. Retry after a call or
-    ///   a request finishes.
+    /// - [`CommandError::Busy`] if the queue is [full](Self::lift_queue_limit).
     /// - [`CommandError::Stopped`] if this node has stopped.
     #[doc(alias = "rpc")]
     pub fn call(
@@ -140,10 +150,15 @@ impl<A: Address> Node<A> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<QueryId, CommandError> {
-        // A window may have expired since `call_bottleneck` found room in it.
-        let checked_at = self.membership.state.now;
-        self.command_topics(now, |topics, cx| {
-            topics.queries.call(cx, to, topic, payload, timeout, checked_at)
+        self.command_outgoing(now, |outgoing, queries, cx| {
+            outgoing.call(
+                cx,
+                queries.ok_or(CommandError::NotAttached)?,
+                to,
+                topic,
+                payload,
+                timeout,
+            )
         })
     }
 
@@ -170,7 +185,8 @@ impl<A: Address> Node<A> {
     /// Members that have not responded are notified of the cancellation. The notification starts with the next input or
     /// timeout, because it needs the current time.
     pub fn cancel_query(&mut self, id: QueryId) {
-        if let Some(topics) = self.attached.topics.get_mut() {
+        let was_queued = self.attached.outgoing.get_mut().is_some_and(|it| it.cancel_call(id));
+        if !was_queued && let Some(topics) = self.attached.topics.get_mut() {
             topics.queries.cancel(&mut self.membership.cx(), id);
         }
         self.next_deadline = self.compute_deadline();
@@ -201,14 +217,15 @@ impl<A: Address> Node<A> {
 
     /// Responds to a query or call.
     ///
+    /// The response to a call, and any that needs a stream, waits in the same queue as this node's [calls](Self::call).
+    ///
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the response exceeds 64 KiB for a query, or
     ///   [`max_frame`](crate::RequestsConfig::max_frame) for a [call](Self::call). If requests are disabled, it must
     ///   fit in one datagram.
     /// - [`CommandError::QuestionOver`] if the sender is no longer waiting, or this node has already responded.
-    /// - [`CommandError::Busy`] if the response needs a stream and too many responses or requests are in flight. Retry
-    ///   after a request finishes.
+    /// - [`CommandError::Busy`] if that queue is [full](Self::lift_queue_limit).
     /// - [`CommandError::Stopped`] if this node has stopped.
     pub fn answer(
         &mut self,
@@ -216,7 +233,7 @@ impl<A: Address> Node<A> {
         question: QuestionId,
         answer: &[u8],
     ) -> Result<(), CommandError> {
-        self.command_topics(now, |topics, cx| topics.queries.answer(cx, question, Some(answer)))
+        self.respond(now, question, Some(answer))
     }
 
     /// Declines a query or call, so that its sender stops waiting for this node.
@@ -225,6 +242,17 @@ impl<A: Address> Node<A> {
     ///
     /// Returns [`CommandError::QuestionOver`] or [`CommandError::Stopped`], as [`answer`](Self::answer) does.
     pub fn decline(&mut self, now: Instant, question: QuestionId) -> Result<(), CommandError> {
-        self.command_topics(now, |topics, cx| topics.queries.answer(cx, question, None))
+        self.respond(now, question, None)
+    }
+
+    fn respond(
+        &mut self,
+        now: Instant,
+        question: QuestionId,
+        response: Option<&[u8]>,
+    ) -> Result<(), CommandError> {
+        self.command_outgoing(now, |outgoing, queries, cx| {
+            outgoing.answer(cx, queries.ok_or(CommandError::NotAttached)?, question, response)
+        })
     }
 }

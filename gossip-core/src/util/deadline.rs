@@ -62,6 +62,14 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
         self.heap.set(index, at, &by_key(self.values.entries()));
     }
 
+    /// Changes a value, and sets the deadline that `change` returns. Returns whether the key exists.
+    pub(crate) fn update(&mut self, key: &K, change: impl FnOnce(&mut V) -> Instant) -> bool {
+        let Some(index) = self.values.index_of(key) else { return false };
+        let at = change(self.values.value_mut(index));
+        self.heap.set(index, at, &by_key(self.values.entries()));
+        true
+    }
+
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         self.values.index_of(key).map(|index| self.take(index).1)
     }

@@ -1,8 +1,12 @@
 //! The bounded queue of events.
 
 use alloc::collections::VecDeque;
+use core::time::Duration;
 
 use super::queue;
+
+/// Time for the driver to drain a full queue.
+pub(crate) const DRAIN_TIME: Duration = Duration::from_millis(1);
 
 /// An event, as its queue sees it.
 pub(crate) trait Queued {
@@ -94,6 +98,11 @@ impl<E: Queued> EventQueue<E> {
     pub(crate) fn has_headroom(&self, bytes: usize) -> bool {
         let Quota { len, capacity, lost } = self.payloads;
         lost == 0 && 2 * len < capacity && self.bytes + bytes <= self.max_bytes
+    }
+
+    /// Returns whether the events without a payload take less than half of their quota.
+    pub(crate) fn has_room_for_outcomes(&self) -> bool {
+        self.others.lost == 0 && 2 * self.others.len < self.others.capacity
     }
 
     /// Frees the memory that no event takes.

@@ -60,6 +60,10 @@ impl<K: Eq + Hash, V> IndexMap<K, V> {
         self.index_of(key).map(|index| &mut self.entries[index].1)
     }
 
+    pub(crate) fn value_mut(&mut self, index: usize) -> &mut V {
+        &mut self.entries[index].1
+    }
+
     pub(crate) fn get_or_insert(&mut self, key: K, value: V) -> &mut V {
         let index = self.index_of(&key).unwrap_or_else(|| self.push(key, value));
         &mut self.entries[index].1

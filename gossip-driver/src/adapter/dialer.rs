@@ -33,13 +33,9 @@ pub struct Dialer {
 }
 
 impl Dialer {
-    /// Creates the pool, and enables the node's [request reserve](gossip_core::Node::enable_request_reserve).
+    /// Creates the pool.
     #[must_use]
     pub fn new(engine: &Arc<Engine>) -> Self {
-        engine.shared.command(|state, _| {
-            state.node.enable_request_reserve();
-            state.direct.may_have_room = true;
-        });
         let pool =
             Mutex::new(Pool::new(engine.config.requests.timeout, engine.idle_budget.clone()));
         Self { client: Arc::new(Client { engine: Arc::clone(engine), pool }), checked: (0, 0) }
@@ -247,14 +243,14 @@ impl Entry {
         engine.check_open_files(error);
         let failed = self.client.update(|pool| pool.fail(engine.now(), self.id));
         let Some((request, was_written)) = failed else { return };
-        let outcome = match error.kind() {
+        let unopened = match error.kind() {
             // A rejected certificate or an invalid reply would be the same in a retry.
-            ErrorKind::InvalidData => return engine.handle_request_failed(&request, error),
-            _ if was_written => ConnectionOutcome::Closed,
-            ErrorKind::ConnectionRefused => ConnectionOutcome::Refused,
-            _ => ConnectionOutcome::Unanswered,
+            ErrorKind::InvalidData => return engine.abort_request(&request, error),
+            _ if was_written => None,
+            ErrorKind::ConnectionRefused => Some(ConnectionOutcome::Refused),
+            _ => Some(ConnectionOutcome::Unanswered),
         };
-        engine.retry_request(&request, outcome, error);
+        engine.handle_request_failed(&request, unopened, error);
     }
 }
 

@@ -5,19 +5,13 @@
 //!
 //! # Design
 //!
-//! The core rejects an operation with `Busy` when a limit is reached, so the driver queues it in a backlog. Calls have
-//! one lane per member and topic, each with its own limit, so a handler can make calls on another topic while its own
-//! is full. The core names the [`Bottleneck`](gossip_core::Bottleneck), which lets the driver skip all lanes that wait
-//! for the same limit. Each size class has lanes and limits of its own, so small calls and sends can pass large ones.
+//! The core queues, limits and retries both. The driver only passes each outcome to the caller that waits for it.
 //!
 //! The driver reserves space in the subscribers' queues before it passes a request to the core, so it never
 //! acknowledges a payload and then drops it. Without space, the reply carries no ack, and the sender can retry without
 //! causing a duplicate.
 
-mod answers;
-pub(crate) mod calls;
-pub(crate) mod queues;
-mod sends;
+pub(crate) mod callers;
 
 use gossip_core::CommandError;
 
@@ -69,8 +63,11 @@ pub enum SendError {
         "the member refused the payload until the timeout: it is not reading its events, or is reading them too slowly"
     )]
     Refused,
-    /// The timeout expired while the payload was queued behind other sends on this node.
-    #[error("timed out before the payload was sent: too many sends are in flight")]
+    /// The timeout expired while the payload was queued behind other sends on this node, or no connection
+    /// could be opened.
+    #[error(
+        "timed out before the payload was sent: too many sends are in flight, or no connection opens"
+    )]
     TimedOut,
     /// While the payload was in flight, the timeout expired, the member departed or this node stopped.
     #[error("the member did not acknowledge the payload, but may have received it")]

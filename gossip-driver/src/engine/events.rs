@@ -38,13 +38,12 @@ impl State {
                 Event::Topic(_) => {}
                 Event::Query(event) => self.deliver_query(event, now),
                 // The outcome of a reliable send goes only to its caller.
-                Event::Message(event)
-                    if self.direct.sends.on_event(now, &event, &mut self.direct.due) => {}
+                Event::Message(event) if self.callers.on_message(&self.node, now, &event) => {}
                 Event::Lagged { lost } => {
                     self.has_delivered = true;
                     self.topic_subscribers.lost();
                     self.end_queries();
-                    self.end_lagged_direct();
+                    self.callers.end_lost(&mut self.node);
                     self.subscribers.lost(lost);
                     self.has_published = true;
                     self.log.push(Entry::Update(Arc::new(Update::Lagged { lost }), None));
@@ -116,8 +115,6 @@ impl State {
         }
         if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
             self.addresses.changed();
-            // A death ends the requests to that member.
-            self.direct.may_have_room = true;
         }
         if let Event::Member(event) = event
             && let Some(member) = event.member()

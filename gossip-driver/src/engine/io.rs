@@ -87,7 +87,10 @@ impl Engine {
         // An acceptance causes no output, and the failure that follows a refusal wakes the driver.
         let is_due_sooner = self.shared.update(|state, now| {
             let deadline = state.node.poll_timeout();
-            state.node.handle_connection(now, request.id, outcome);
+            // Another connection of the pool may carry any request but a probe.
+            if state.node.request_info(request.id).is_some_and(|info| info.is_probe) {
+                state.node.handle_connection(now, request.id, outcome);
+            }
             state.node.poll_timeout() < deadline
         });
         if is_due_sooner {
@@ -97,36 +100,34 @@ impl Engine {
 
     /// Handles the reply to an outgoing request, and wakes the driver.
     pub(crate) fn handle_reply(&self, request: &Request<SocketAddr>, frame: &mut [u8]) {
-        let result = self.shared.command(|state, now| {
-            state.direct.may_have_room = true;
-            state.node.handle_reply(now, request.id, frame)
-        });
+        let result =
+            self.shared.command(|state, now| state.node.handle_reply(now, request.id, frame));
         if let Err(reject) = result {
-            self.handle_request_failed(request, &reject);
+            self.abort_request(request, &reject);
         }
     }
 
-    /// Handles the failure of an outgoing request, and wakes the driver.
-    pub(crate) fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
+    /// Handles an error that a retry of the request would repeat, and wakes the driver.
+    pub(crate) fn abort_request(&self, request: &Request<SocketAddr>, error: &dyn Display) {
         trace::request_failed(self.id(), request.to, error);
-        self.shared.command(|state, now| {
-            state.direct.may_have_room = true;
-            state.node.handle_request_failed(now, request.id);
-        });
+        self.shared.command(|state, now| state.node.abort_request(now, request.id));
     }
 
-    /// Like [`handle_request_failed`](Self::handle_request_failed), but [retries](gossip_core::Node::retry_request) a
-    /// reliable send.
-    pub(crate) fn retry_request(
+    /// Handles the failure of an outgoing request, and wakes the driver. `unopened` says why it got no connection.
+    pub(crate) fn handle_request_failed(
         &self,
         request: &Request<SocketAddr>,
-        outcome: ConnectionOutcome,
+        unopened: Option<ConnectionOutcome>,
         error: &dyn Display,
     ) {
         trace::request_failed(self.id(), request.to, error);
-        self.shared.command(|state, now| {
-            state.direct.may_have_room = true;
-            state.node.retry_request(now, request.id, outcome);
+        self.shared.command(|State { node, .. }, now| {
+            if let Some(outcome) = unopened
+                && node.request_info(request.id).is_some_and(|info| !info.is_probe)
+            {
+                node.handle_connection(now, request.id, outcome);
+            }
+            node.handle_request_failed(now, request.id);
         });
     }
 
@@ -188,7 +189,6 @@ impl Driven for Engine {
             state.node.poll_timeout(),
             state.leases.machine.poll_timeout(),
             state.leases.release_at(),
-            state.direct.deadline(),
             state.joins.deadline(),
             state.waiters.deadline(),
             state.cause_log.due,
@@ -210,7 +210,6 @@ impl Driven for Engine {
                 state.refresh_address(now);
                 state.node.handle_timeout(now);
                 state.handle_lease_timeout(now);
-                state.direct.expire(now);
                 state.joins.expire(now);
                 if state.seeds.expire(now, state.node.live_peer_count() == 0) {
                     state.apply_seeds(now, Vec::new());

@@ -1,6 +1,6 @@
 //! Acquires, monitors and releases leases.
 
-use std::mem::take;
+use std::mem::{replace, take};
 use std::time::Duration;
 
 use gossip_core::lease::{Clocks, LeaseError, LeaseEvent};
@@ -25,6 +25,17 @@ impl State {
         let is_theirs = self.leases.machine.handle_event(&mut self.node, now, event);
         self.drain_lease_events(now, None);
         is_theirs
+    }
+
+    /// Tells the node whether leaving has to wait for the release of a lease. Returns whether that has changed.
+    pub(crate) fn report_backlog(&mut self, now: Instant) -> bool {
+        let is_waiting = self.leases.release_at().is_some();
+        let has_changed = replace(&mut self.has_backlog, is_waiting) != is_waiting;
+        if has_changed {
+            self.node.set_backlog(now, is_waiting);
+            self.drain_events(now);
+        }
+        has_changed
     }
 
     pub(crate) fn handle_lease_timeout(&mut self, now: Instant) {

@@ -217,7 +217,7 @@ impl Engine {
         self.shared.end(|state| {
             state.joins.stop();
             state.topic_subscribers.end();
-            state.end_direct();
+            state.callers.end_lost(&mut state.node);
             state.revisions.on_stop();
             state.has_delivered = true;
         });

@@ -1,20 +1,15 @@
 //! The engine's part of outgoing and incoming queries.
 
-use gossip_core::{Instant, QueryEvent};
+use gossip_core::{Instant, QueryEvent, Timeout};
 
 use super::State;
 use crate::queues::queries::QueuedQuestion;
-use crate::wait::Timeout;
 use crate::warnings::dropped::DropReason;
 
 impl State {
     /// Passes a query event to its call or receiver.
     pub(crate) fn deliver_query(&mut self, event: QueryEvent, now: Instant) {
-        let direct = &mut self.direct;
-        direct.may_have_room |= matches!(event, QueryEvent::Finished { .. });
-        let Some(event) = direct.calls.on_event(&self.node, now, event, &mut direct.due) else {
-            return;
-        };
+        let Some(event) = self.callers.on_query(&self.node, now, event) else { return };
         self.has_delivered = true;
         match event {
             QueryEvent::Asked { question: id, topic, from, payload } => {

@@ -1,5 +1,6 @@
 //! The state behind a node's lock.
 
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::net::SocketAddr;
 
@@ -11,7 +12,7 @@ use super::revisions::Revisions;
 use super::waiters::{CauseLog, Waiters};
 use crate::clock::{Clock, WallClockMonitor};
 use crate::connections::member_addresses::{MemberAddresses, possibly_live_members};
-use crate::direct::queues::Direct;
+use crate::direct::callers::Callers;
 use crate::entropy::Randomness;
 use crate::files::Snapshot;
 use crate::files::keys_writer::{Flush, KeysWriter};
@@ -69,7 +70,11 @@ pub(crate) struct State {
     pub(crate) topic_subscribers: TopicSubscribers,
     pub(crate) publishers: Publishers,
     pub(crate) queries: QueryQueues,
-    pub(crate) direct: Direct,
+    pub(crate) callers: Callers,
+    /// What the node was last told about leases that wait for their release.
+    pub(crate) has_backlog: bool,
+    /// The members whose queries a reader has skipped, because too many responses were queued.
+    pub(crate) held_back: BTreeSet<NodeId>,
     pub(crate) leases: LeaseWaiters,
     pub(crate) seed_probes: SeedProbes,
     pub(crate) warning_filter: WarningFilter,
@@ -92,13 +97,14 @@ impl State {
     /// Creates the state of a node without files.
     pub(crate) fn new(
         clock: &Clock,
-        node: Node,
+        mut node: Node,
         leases: Leases,
         randomness: Randomness,
         local_address: LocalAddress,
         seeds: Vec<String>,
         restored: Snapshot,
     ) -> Self {
+        node.lift_queue_limit();
         let id = node.local().id();
         let config = node.config().clone();
         Self {
@@ -122,7 +128,9 @@ impl State {
             topic_subscribers: TopicSubscribers::default(),
             publishers: Publishers::default(),
             queries: QueryQueues::default(),
-            direct: Direct::default(),
+            callers: Callers::default(),
+            has_backlog: false,
+            held_back: BTreeSet::new(),
             leases: LeaseWaiters::new(leases),
             wall_clock_monitor: WallClockMonitor::new(clock),
             seed_probes: SeedProbes::new(
@@ -197,7 +205,11 @@ impl State {
             self.was_shut_down = true;
             self.node.shutdown();
             // The node ends its joins and queries as if they had timed out. The driver reports them as stopped.
-            while self.node.poll_event().is_some() {}
+            while let Some(event) = self.node.poll_event() {
+                if let crate::Event::Message(event) = event {
+                    self.callers.on_message(&self.node, Instant::ORIGIN, &event);
+                }
+            }
         }
     }
 
@@ -250,14 +262,16 @@ impl Protocol for State {
         self.drain_events(now);
         let served = self.serve_publishers(now, Self::drain_events);
         let mut wakes_driver = !served.is_empty();
-        wakes_driver |= self.serve_direct(now);
+        wakes_driver |= self.report_backlog(now);
         wakes_driver |= self.advance_readiness(now);
         wakes_driver |=
             self.keys_writer.as_mut().is_some_and(|writer| writer.on_input(now, &mut self.node));
         let mut notifiers = take(&mut self.topic_subscribers.due);
         notifiers.extend(served);
-        notifiers.append(&mut self.direct.due);
+        notifiers.append(&mut self.callers.due);
         notifiers.extend(self.take_lease_notifier());
+        let released = self.held_back.extract_if(.., |id| !self.node.has_response_backlog(*id));
+        self.has_delivered |= released.count() > 0;
         if take(&mut self.has_delivered) {
             notifiers.push(self.delivered.clone());
         }

@@ -106,7 +106,7 @@ fn deliver_requests(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Pre
         let receiver = engine_at(nodes, request.to);
         match receiver.and_then(|receiver| receiver.handle_request(from, &mut frame)) {
             Some(mut reply) => engine.handle_reply(&request, &mut reply),
-            None => engine.handle_request_failed(&request, &"nobody is there"),
+            None => engine.handle_request_failed(&request, None, &"nobody is there"),
         }
     }
     any

@@ -487,8 +487,9 @@ impl Gossip {
     ///
     /// | Resource | Limit |
     /// | --- | --- |
-    /// | Open calls | [Up to 96](gossip_core::Node::call_bottleneck) per member and topic, 128 per member, 1,024 in total |
-    /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member and [size class](gossip_core::Node::send_reliable), [fewer](gossip_core::Node::request_bottleneck) while many members are busy |
+    /// | Bytes in flight | What the link carries without a long queue |
+    /// | Open calls | 96 per member and topic, 128 per member, 1,024 in total |
+    /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member and [size class](gossip_core::RequestInfo::size_class), fewer while many members are busy |
     /// | Calls that the member is handling | 512 or 16 MiB per topic, 768 or 32 MiB in total, plus a reserve for new callers |
     ///
     /// # Errors
@@ -545,20 +546,18 @@ impl Gossip {
     ///
     /// The member refuses the payload while it has no subscription, while an active subscription is full, or while it
     /// does not know this node yet. This node then retries with backoff until `timeout`. A send also waits while 16
-    /// sends or 1 MiB of its [size class](gossip_core::Node::send_reliable) are in flight to that member, or
-    /// [fewer](gossip_core::Node::request_bottleneck) while many members are busy. Under overload the newest goes first,
-    /// as for [calls](Self::call). [`leave`](Self::leave) waits for sends in progress.
+    /// sends or 1 MiB of its [size class](gossip_core::RequestInfo::size_class) are in flight to that member, or fewer
+    /// while the link is full or many members are busy. Under overload the newest goes first, as for
+    /// [calls](Self::call). [`leave`](Self::leave) waits for sends in progress.
     ///
-    /// A started send gets the rest of `timeout`, but between one and six times `requests.timeout`. A payload that need
-    /// not wait is therefore sent even with a zero timeout, and may arrive after it. Within that time it is retried if
-    /// its connection fails.
+    /// It is retried if its connection fails. An attempt lasts at least `requests.timeout`, so a payload that need not
+    /// wait is sent even with a zero timeout, and may arrive after it.
     ///
-    /// It fails at once if the member leaves or restarts, or is dead and refuses connections. Any other death may be
-    /// refuted, so the send continues for up to `requests.timeout`. A queued send waits as long if others were in flight at
-    /// the death, and can reach a restarted member.
+    /// It fails at once if the member leaves, or is dead and refuses connections. Any other death may be refuted, so
+    /// the send continues for up to `requests.timeout`.
     ///
-    /// Once an attempt may have arrived, the time of a started send also limits the retries to a full subscription, and
-    /// the only error is [`SendError::Unconfirmed`].
+    /// Once an attempt may have arrived, the only error is [`SendError::Unconfirmed`]. The retries then end after six
+    /// times `requests.timeout`, or when the member restarts.
     ///
     /// # Errors
     ///
@@ -588,8 +587,8 @@ impl Gossip {
     /// With [`Delivery::Request`] it is sent over TCP, and an event with the returned id reports the outcome:
     /// [`MessageEvent::Delivered`](gossip_core::MessageEvent::Delivered) once the member has queued it, or
     /// [`MessageEvent::Failed`](gossip_core::MessageEvent::Failed). A failed payload may still have arrived, unless
-    /// [`MessageEvent::Refused`](gossip_core::MessageEvent::Refused) came first. [`send_reliable`](Self::send_reliable)
-    /// adds backpressure, and also retries a refusal.
+    /// [`Refused`](gossip_core::MessageEvent::Refused) or [`Unsent`](gossip_core::MessageEvent::Unsent) came first.
+    /// [`send_reliable`](Self::send_reliable) waits instead of failing with `Busy`, and also retries a refusal.
     ///
     /// # Errors
     ///

@@ -72,19 +72,22 @@ impl Queue<Engine> for QuestionQueue {
     type Item = Question;
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Question>> {
-        let State { node, queries, driver, direct, .. } = &mut *engine.shared.lock();
+        let State { node, queries, driver, held_back, .. } = &mut *engine.shared.lock();
         let now = engine.now();
         let waiting = queries.pop_question(
             now,
             self.0,
             |id| node.is_question_open(now, id),
-            |asker| direct.answers.holds_back(asker),
+            |asker| {
+                let is_held_back = node.has_response_backlog(asker);
+                held_back.extend(is_held_back.then_some(asker));
+                is_held_back
+            },
         );
         let question = waiting.map(|QueuedQuestion { id, from, payload, .. }| Question {
             from,
             payload,
             engine: Arc::clone(engine),
-            asker: from,
             id,
             answered: false,
         });
@@ -114,8 +117,6 @@ pub struct Question {
     /// The payload of the query or call.
     pub payload: Vec<u8>,
     engine: Arc<Engine>,
-    /// A private copy of `from`, because the application can change that field.
-    asker: NodeId,
     id: QuestionId,
     answered: bool,
 }
@@ -123,7 +124,7 @@ pub struct Question {
 impl Question {
     /// Sends the response.
     ///
-    /// A large response is queued while 1 MiB is in flight to that member, or 16 MiB in total. While 16 MiB of
+    /// It is queued while the link is full, or 1 MiB is in flight to that member, or 16 MiB in total. While 16 MiB of
     /// responses are queued, [`Questions`] holds back further queries from the members they are addressed to.
     ///
     /// # Errors
@@ -136,10 +137,7 @@ impl Question {
     /// After an error, the node declines the query.
     pub fn answer(mut self, answer: impl AsRef<[u8]>) -> Result<(), CommandError> {
         let answer = answer.as_ref();
-        let answered = self.engine.shared.command(|State { node, driver, direct, .. }, now| {
-            driver.ensure_running()?;
-            direct.answers.answer(node, now, self.asker, self.id, answer)
-        });
+        let answered = self.engine.command_node(|node, now| node.answer(now, self.id, answer));
         self.answered = answered.is_ok();
         answered
     }

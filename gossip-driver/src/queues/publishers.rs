@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossip_core::{CommandError, Order, Topic};
 
-use crate::wait::{Notifiers, Outcome, Ticket};
+use crate::wait::{Notifiers, Outcome};
+
+/// The topic of a queued message, and its number.
+type Ticket<T> = (T, u64);
 
 /// Number of the smallest messages that are offered out of turn. Some may wait for a payload on their own topic.
 const MAX_OVERTAKING: usize = 4;

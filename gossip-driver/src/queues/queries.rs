@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use gossip_core::events::{QueryId, QuestionId};
-use gossip_core::{Instant, NodeId, Topic};
-
-use crate::wait::Timeout;
+use gossip_core::{Instant, NodeId, Timeout, Topic};
 
 /// Bytes of unread responses that a query buffers. An empty buffer accepts a response of any size.
 const MAX_BYTES: usize = 4 << 20;
@@ -190,13 +188,13 @@ impl QueryQueues {
         now: Instant,
         topic: Topic,
         is_open: impl Fn(&QuestionId) -> bool,
-        is_held_back: impl Fn(NodeId) -> bool,
+        mut is_held_back: impl FnMut(NodeId) -> bool,
     ) -> Option<QueuedQuestion> {
         let Questions { waiting, last_timeout, last_read, service_time, .. } =
             self.questions.get_mut(&topic)?;
         loop {
-            let is_ready = |question: &QueuedQuestion| !is_held_back(question.from);
-            let mut index = waiting.iter().position(is_ready)?;
+            let mut is_ready = |question: &QueuedQuestion| !is_held_back(question.from);
+            let mut index = waiting.iter().position(&mut is_ready)?;
             let oldest = &waiting[index];
             // A serial reader answers too late long before any query expires in its queue.
             if oldest.timeout.deadline < now + *service_time {

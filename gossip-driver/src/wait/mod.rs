@@ -1,6 +1,5 @@
 //! Waiting for a condition, in async code and on plain threads alike.
 
-mod backlog;
 mod budget;
 mod notifier;
 mod outcome;
@@ -15,7 +14,6 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-pub(crate) use self::backlog::{Backlog, Blocked, Started, Ticket, Timeout};
 pub(crate) use self::budget::Budget;
 use self::notifier::Listener;
 pub(crate) use self::notifier::{Notifier, Notifiers};

@@ -211,8 +211,7 @@ impl Sim {
         let seed = Random::new(self.config.seed, stream).bytes();
         let now = host.clock.read(self.now);
         let node = host.protocols.builder(host.local.clone(), host.config.clone()).build(now, seed);
-        let mut node = node.unwrap_or_else(|error| panic!("node {index}: {error}"));
-        node.enable_request_reserve();
+        let node = node.unwrap_or_else(|error| panic!("node {index}: {error}"));
         host.node = Some(node);
         host.idle = IdleConnections::default();
         host.state = State::Running;

@@ -17,6 +17,7 @@ mod repeatability;
 #[cfg(feature = "tls")]
 mod resumption;
 mod retries;
+mod sharing;
 mod tcp;
 #[cfg(feature = "tls")]
 mod tls;

@@ -126,8 +126,10 @@ async fn send_ends_at_a_death_only_if_connections_are_refused() {
         nodes[0].until(|node| node.live_peer_count() == 1).await;
         let died_at = Instant::now();
         let results = sends.await;
-        assert_eq!(results[..16], [Err(SendError::Unconfirmed); 16]);
-        assert_eq!(results[16], Err(SendError::Command(CommandError::NotLive)));
+        let unsent = Err(SendError::Command(CommandError::NotLive));
+        let started = if is_refused { unsent } else { Err(SendError::Unconfirmed) };
+        assert_eq!(results[..16], [started; 16]);
+        assert_eq!(results[16], unsent);
         assert!(
             died_at.elapsed().abs_diff(grace) < Duration::from_millis(20),
             "{:?}",

@@ -118,10 +118,11 @@ fn reliable_send_is_retried() {
         let (sender, now) = cluster.current(1);
         let to = sender.members().find(|member| *member.address() == 0).unwrap().id();
         let largest = vec![7; sender.max_payload(Delivery::Request).unwrap()];
-        let sends = [ConnectionOutcome::Closed, ConnectionOutcome::Refused].map(|outcome| {
+        let sends = [ConnectionOutcome::Accepted, ConnectionOutcome::Refused].map(|outcome| {
             let id = sender.send(now, to, &largest, Delivery::Request).unwrap();
             let request = sender.poll_request(now, &mut Vec::new()).unwrap();
-            sender.retry_request(now, request.id, outcome);
+            sender.handle_connection(now, request.id, outcome);
+            sender.handle_request_failed(now, request.id);
             id
         });
         cluster.now += 25;

@@ -46,7 +46,6 @@ pub enum Input<A = u32> {
     Reply { id: RequestId, frame: Vec<u8> },
     JoinReply { from: A, request: Vec<u8>, frame: Vec<u8> },
     Failed { id: RequestId },
-    Retry { id: RequestId, outcome: ConnectionOutcome },
     Connection { id: RequestId, outcome: ConnectionOutcome },
     Timeout,
     Drain,
@@ -191,10 +190,6 @@ impl<A: Address> Driven<A> {
             Input::JoinReply { from, request, frame } => {
                 return node.handle_join_reply(now, from, request, &mut frame.clone());
             }
-            Input::Retry { id, outcome } => {
-                node.retry_request(now, *id, *outcome);
-                self.in_flight.retain(|known| known != id);
-            }
             Input::Failed { id } => {
                 node.handle_request_failed(now, *id);
                 self.in_flight.retain(|known| known != id);
@@ -309,7 +304,7 @@ impl<A: Address> Driven<A> {
             assert!(node.request_info(request.id).is_some(), "a new request is not in flight");
         }
         match input {
-            Input::Failed { id } | Input::Retry { id, .. } => {
+            Input::Failed { id } => {
                 assert!(node.request_info(*id).is_none());
             }
             Input::Reply { id, .. } if outputs.result.is_ok() => {

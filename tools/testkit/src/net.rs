@@ -455,7 +455,10 @@ impl Net {
         if outcome != ConnectionOutcome::Closed {
             self.requests.remove(index);
         }
-        self.apply(host, &Input::Retry { id, outcome });
+        if outcome != ConnectionOutcome::Closed {
+            self.apply(host, &Input::Connection { id, outcome });
+        }
+        self.apply(host, &Input::Failed { id });
     }
 
     /// Makes a host join through a load balancer, which passes the connection to the address `backend`.

@@ -44,7 +44,7 @@ impl FailureDetector {
         // A driver's timer may fire slightly early.
         let tolerance = cx.config.detector.probe_interval / 16;
         let is_timeout = request.deadline <= cx.now + tolerance;
-        if request.is_accepted && !is_timeout {
+        if request.connection == Some(ConnectionOutcome::Accepted) && !is_timeout {
             self.on_connection(cx, request, ConnectionOutcome::Closed);
         }
     }

@@ -17,8 +17,8 @@ impl DirectDraft {
         writer: &mut Writer<'_>,
     ) {
         match *self {
-            Self::Payload { target_tag, ref bytes, number, sequence } => {
-                let from = sequence.map_or(Sender::Id(cx.table.local_id()), Sender::Sequence);
+            Self::Payload { target_tag, ref bytes, number } => {
+                let from = Sender::Id(cx.table.local_id());
                 writer.put(from.kind(), &Payload { from, target_tag, bytes, number });
             }
             Self::Ack { nonce } => {

@@ -1,13 +1,8 @@
 //! Sending of direct messages.
 
-use alloc::vec::Vec;
-use core::time::Duration;
-
 use crate::membership::Membership;
+use crate::membership::context::Context;
 use crate::transport::draft::{DirectDraft, Draft};
-use crate::transport::requests::RequestKind;
-use crate::transport::requests::reliable::{Attempts, ReliableSend};
-use crate::transport::slots::{Traffic, Usage};
 use crate::wire::max_body;
 use crate::{Address, CommandError, Config, NodeId, SendId};
 
@@ -37,57 +32,43 @@ impl Delivery {
     }
 }
 
+impl<A: Address> Context<'_, A> {
+    /// Checks the size and the receiver of a payload.
+    pub(crate) fn check_payload(
+        &self,
+        to: NodeId,
+        len: usize,
+        delivery: Delivery,
+    ) -> Result<(), CommandError> {
+        let limit = delivery.max_payload(self.config)?;
+        if len > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        if to == self.table.local_id() {
+            return Err(CommandError::Ourselves);
+        }
+        self.check_live(to)
+    }
+
+    pub(crate) fn check_live(&self, id: NodeId) -> Result<(), CommandError> {
+        let member = self.table.member(&id).ok_or(CommandError::UnknownMember)?;
+        if member.status().is_live() { Ok(()) } else { Err(CommandError::NotLive) }
+    }
+}
+
 impl<A: Address> Membership<A> {
-    /// Sends a payload whose caller waits for `timeout`. A request lasts at least `min_timeout`.
-    pub(crate) fn send(
+    pub(crate) fn send_datagram(
         &mut self,
         to: NodeId,
         payload: &[u8],
-        delivery: Delivery,
-        timeout: Duration,
-        min_timeout: Duration,
     ) -> Result<SendId, CommandError> {
         self.ensure_running()?;
-        let limit = delivery.max_payload(&self.state.config)?;
-        if payload.len() > limit {
-            return Err(CommandError::TooLarge { limit });
-        }
-        if to == self.local_id() {
-            return Err(CommandError::Ourselves);
-        }
-        let member = self.state.table.member(&to).ok_or(CommandError::UnknownMember)?;
-        if !member.status().is_live() {
-            return Err(CommandError::NotLive);
-        }
-        let address = member.address().clone();
-        let target_tag = self.state.table.generation_tag(member);
-        let id = self.state.transport.requests.next_send();
-        let bytes = Vec::from(payload);
-        let accepted = match delivery {
-            Delivery::Datagram => {
-                let number = (id.0 % u64::from(u16::MAX)) as u16 + 1;
-                let draft = DirectDraft::Payload { target_tag, bytes, number, sequence: None };
-                self.cx().enqueue(address, Some(to), Draft::Direct(draft))
-            }
-            Delivery::Request => {
-                let timeout = timeout.min(self.state.config.requests.max_timeout());
-                let end = self.state.now + timeout;
-                let requests = &self.state.transport.requests;
-                let sequence = requests.next_sequence(self.state.now, &self.state.table, to);
-                let attempts = Attempts::default();
-                let kind = RequestKind::Payload(ReliableSend {
-                    id,
-                    target_tag,
-                    bytes,
-                    sequence,
-                    attempts,
-                });
-                let deadline = end.max(self.state.now + min_timeout);
-                let usage = Usage::new(to, Traffic::Send, payload.len());
-                self.enable_send_reviews();
-                self.cx().request_with_data(usage, kind, deadline, end)
-            }
-        };
-        if accepted { Ok(id) } else { Err(CommandError::Busy) }
+        let cx = &mut self.cx();
+        cx.check_payload(to, payload.len(), Delivery::Datagram)?;
+        let target_tag = cx.table.member(&to).map_or(0, |member| cx.table.generation_tag(member));
+        let id = cx.transport.requests.next_send();
+        let number = (id.0 % u64::from(u16::MAX)) as u16 + 1;
+        let draft = DirectDraft::Payload { target_tag, bytes: payload.into(), number };
+        if cx.enqueue_to(to, Draft::Direct(draft)) { Ok(id) } else { Err(CommandError::Busy) }
     }
 }

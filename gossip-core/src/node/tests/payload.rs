@@ -137,11 +137,15 @@ fn payloads_hide_no_membership_event() {
 }
 
 #[test]
-fn request_ends_when_its_driver_reports_a_failure() {
+fn request_is_repeated_when_its_driver_reports_a_failure() {
     let mut node = taught(1, Config::lan());
     let sent = node.send(at(2), id(1), b"hello", Delivery::Request).unwrap();
     let request = node.poll_request(at(2), &mut Vec::new()).unwrap();
     events(&mut node);
     node.handle_request_failed(at(3), request.id);
+    node.handle_timeout(at(13));
+    assert!(node.poll_request(at(13), &mut Vec::new()).is_some());
+    assert_eq!(events(&mut node), []);
+    node.shutdown();
     assert_eq!(events(&mut node), [Event::Message(MessageEvent::Failed { id: sent })]);
 }

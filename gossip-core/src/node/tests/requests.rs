@@ -3,16 +3,18 @@
 use super::*;
 use crate::topics::query::message::Answer;
 use crate::wire::kind::ANSWER;
-use crate::{Bottleneck, QueryEvent, QueryId, Request, Topic};
+use crate::{QueryEvent, QueryId, Request, Topic};
 
-/// Sends to a member until it has to wait, and returns the number of sends.
-fn saturate(node: &mut Node<u32>, member: u32) -> usize {
-    let mut count = 0;
-    while node.request_bottleneck(id(member)).is_none() {
-        node.send(at(1), id(member), b"entry", Delivery::Request).unwrap();
-        count += 1;
+/// Offers more sends of a size than can start, and returns how many do.
+fn saturate_with(node: &mut Node<u32>, member: u32, len: usize) -> usize {
+    for _ in 0..17 {
+        node.send_reliable(at(1), id(member), &vec![0; len], Duration::from_secs(9)).unwrap();
     }
-    count
+    core::iter::from_fn(|| node.poll_request(at(1), &mut Vec::new())).count()
+}
+
+fn saturate(node: &mut Node<u32>, member: u32) -> usize {
+    saturate_with(node, member, 5)
 }
 
 fn next_request(node: &mut Node<u32>) -> Request<u32> {
@@ -21,23 +23,16 @@ fn next_request(node: &mut Node<u32>) -> Request<u32> {
 
 #[test]
 fn unresponsive_members_leave_slots_for_others() {
-    for (has_reserve, members, requests) in [(false, 11, 56), (true, 135, 240)] {
-        let mut node = taught(200, Config::lan());
-        if has_reserve {
-            node.enable_request_reserve();
-        }
-        let counts: Vec<_> = (1..=200).map(|member| saturate(&mut node, member)).collect();
-        assert_eq!(counts[..3], [16; 3]);
-        assert!(counts[..members].iter().all(|count| *count > 0), "{counts:?}");
-        assert_eq!(counts.iter().sum::<usize>(), requests);
-        assert_eq!(node.request_bottleneck(id(200)), Some(Bottleneck::Node));
-    }
+    let mut node = taught(200, Config::lan());
+    let counts: Vec<_> = (1..=200).map(|member| saturate(&mut node, member)).collect();
+    assert_eq!(counts[..3], [16; 3]);
+    assert!(counts[..135].iter().all(|count| *count > 0), "{counts:?}");
+    assert_eq!(counts.iter().sum::<usize>(), 240);
 }
 
 #[test]
 fn lowered_limit_has_no_reserve() {
     let mut node = taught(20, Config::lan().with(|config| config.requests.max_in_flight = 8));
-    node.enable_request_reserve();
     assert_eq!((1..=20).map(|member| saturate(&mut node, member)).sum::<usize>(), 7);
 }
 
@@ -45,10 +40,10 @@ fn lowered_limit_has_no_reserve() {
 fn request_deadline_follows_its_callers_timeout_within_bounds() {
     let mut node = taught(1, Config::lan());
     for (timeout, send_end, call_end) in
-        [(2, 2_001, 10_001), (20, 20_001, 15_001), (100, 60_001, 60_001)]
+        [(2, 10_001, 10_001), (20, 20_001, 15_001), (100, 60_001, 60_001)]
     {
         let timeout = Duration::from_secs(timeout);
-        node.send_with_timeout(at(1), id(1), b"entry", timeout).unwrap();
+        node.send_reliable(at(1), id(1), b"entry", timeout).unwrap();
         assert_eq!(next_request(&mut node).deadline, at(send_end));
         node.call(at(1), id(1), Topic::new("put"), &[0; 2_000], timeout).unwrap();
         assert_eq!(next_request(&mut node).deadline, at(call_end));
@@ -71,11 +66,18 @@ fn call_request_ends_when_its_member_dies() {
     assert!(events(&mut node).contains(&Event::Query(finished)));
 }
 
-/// Calls member 1 on a topic until it has to wait, and returns the calls.
+/// Makes more calls to member 1 than can start, and returns those that do.
 fn saturate_topic(node: &mut Node<u32>, topic: &str) -> Vec<QueryId> {
-    let now = node.membership.state.now;
-    let call = || node.call(now, id(1), Topic::new(topic), b"", Duration::from_secs(1)).ok();
-    core::iter::from_fn(call).collect()
+    let mut call = |_| node.call(at(1), id(1), Topic::new(topic), b"", Duration::from_secs(1));
+    let calls = Vec::from_iter((0..100).map(|number| call(number).unwrap()));
+    calls[..questions_sent(node)].to_vec()
+}
+
+/// Drains the datagrams, and returns the number of queries among them.
+fn questions_sent(node: &mut Node<u32>) -> usize {
+    let before = node.stats().sent.query.question;
+    while node.poll_transmit(at(1), &mut [0; BUDGET]).is_some() {}
+    (node.stats().sent.query.question - before) as usize
 }
 
 /// Answers all calls of member 1 at once.
@@ -87,101 +89,57 @@ fn answer_all(node: &mut Node<u32>, calls: &[QueryId]) {
     }
 }
 
-/// Advances the time in steps that are too short for a pause.
-fn run_until(node: &mut Node<u32>, millis: u64) {
-    while node.membership.state.now < at(millis) {
-        node.handle_timeout(at(millis).min(node.membership.state.now + Duration::from_millis(100)));
-    }
-}
-
 #[test]
-fn fast_topic_grows_to_most_slots_and_leaves_some() {
+fn busy_topic_takes_most_slots_and_leaves_some() {
     let mut node = taught(1, Config::lan());
-    let mut round = |_| {
-        let calls = saturate_topic(&mut node, "a");
-        answer_all(&mut node, &calls);
-        calls.len()
-    };
-    let sizes = [0; 14].map(&mut round);
-    assert_eq!((sizes[0], sizes[13]), (32, 96), "{sizes:?}");
     assert_eq!(["a", "b", "c", "d"].map(|it| saturate_topic(&mut node, it).len()), [96, 24, 6, 2]);
 }
 
 #[test]
-fn timeouts_lower_the_window_only_if_the_rtt_cannot_explain_late_responses() {
-    // Six responses in time show that the RTT is at most their latency.
-    for (latency, late, millis, window) in [
-        (None, 0, 1_600, 32),
-        (None, 12, 1_600, 8),
-        (None, 32, 1_400, 32),
-        (Some(20), 26, 1_100, 32),
-        (Some(20), 26, 1_200, 8),
-        (Some(300), 26, 1_400, 32),
-        (Some(300), 1, 1_450, 8),
-        (Some(600), 11, 1_600, 32),
-        (Some(600), 12, 1_600, 8),
-    ] {
-        let mut node = taught(1, Config::lan());
-        let calls = saturate_topic(&mut node, "a");
-        if let Some(latency) = latency {
-            run_until(&mut node, latency);
-            answer_all(&mut node, &calls[..6]);
-        }
-        run_until(&mut node, millis);
-        answer_all(&mut node, &calls[32 - late..]);
-        // One more response is as late, after the grace period.
-        node.handle_timeout(at(2_000));
-        let calls = saturate_topic(&mut node, "a");
-        assert_eq!(calls.len(), 32);
-        run_until(&mut node, millis + 2_000);
-        answer_all(&mut node, &calls[31..]);
-        assert_eq!(saturate_topic(&mut node, "a").len(), window);
-        node.handle_timeout(at(millis + 5_000));
-        assert_eq!(saturate_topic(&mut node, "a").len(), 32, "a window without responses expires");
-    }
-}
-
-#[test]
-fn local_pause_does_not_use_up_the_grace_period() {
+fn queued_call_starts_when_another_ends() {
     let mut node = taught(1, Config::lan());
     let calls = saturate_topic(&mut node, "a");
-    run_until(&mut node, 1_600);
-    answer_all(&mut node, &calls[..31]);
-    // A node notices a pause by an overdue timer, which these calls provide.
-    saturate_topic(&mut node, "b");
-    node.handle_timeout(at(3_600));
-    answer_all(&mut node, &calls[31..]);
-    assert_eq!(saturate_topic(&mut node, "a").len(), 32);
+    answer_all(&mut node, &calls[..3]);
+    assert_eq!(questions_sent(&mut node), 3);
 }
 
 #[test]
-fn window_expires_while_long_calls_fill_it() {
+fn queued_call_starts_when_another_is_cancelled() {
     let mut node = taught(1, Config::lan());
-    let topic = Topic::new("a");
     let calls = saturate_topic(&mut node, "a");
-    run_until(&mut node, 1_600);
-    answer_all(&mut node, &calls[..31]);
-    run_until(&mut node, 3_600);
-    answer_all(&mut node, &calls[31..]);
-    while node.call(at(3_600), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
-    assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
-    node.handle_timeout(at(6_600));
-    assert_eq!(node.call_bottleneck(id(1), topic, 0), None);
+    node.cancel_query(calls[0]);
+    assert!(node.poll_timeout() <= Some(at(1)));
+    node.handle_timeout(at(1));
+    assert_eq!(questions_sent(&mut node), 2, "the cancellation and the next call");
 }
 
 #[test]
-fn call_without_a_bottleneck_starts_although_its_window_has_just_expired() {
+fn queued_calls_end_without_overflowing_the_event_queue() {
     let mut node = taught(1, Config::lan());
-    let topic = Topic::new("a");
-    let timeout = Duration::from_secs(60);
-    for _ in 0..5 {
-        let calls = saturate_topic(&mut node, "a");
-        answer_all(&mut node, &calls);
+    let count = 3 * node.config().queues.max_events;
+    for _ in 0..count {
+        node.call(at(1), id(1), Topic::new("a"), b"", Duration::from_millis(1)).unwrap();
     }
-    (0..33).for_each(|_| _ = node.call(at(1), id(1), topic, b"", timeout).unwrap());
-    assert_eq!(node.call_bottleneck(id(1), topic, 0), None);
-    assert!(node.call(at(3_001), id(1), topic, b"", timeout).is_ok());
-    assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
+    let mut all = Vec::new();
+    for millis in 2..20 {
+        node.handle_timeout(at(millis));
+        all.extend(events(&mut node));
+    }
+    let finished = all.iter().filter(|it| matches!(it, Event::Query(QueryEvent::Finished { .. })));
+    let unsent = all.iter().filter(|it| matches!(it, Event::Query(QueryEvent::Unsent { .. })));
+    assert_eq!((finished.count(), unsent.count()), (count, count - 96));
+}
+
+#[test]
+fn queue_is_bounded_unless_callers_wait() {
+    let mut node = taught(1, Config::lan());
+    let payload = vec![0; 1_000_000];
+    let call = |node: &mut Node<u32>| {
+        node.call(at(1), id(1), Topic::new("a"), &payload, Duration::from_secs(9))
+    };
+    assert_eq!(core::iter::from_fn(|| call(&mut node).ok()).count(), 1 + 68);
+    node.lift_queue_limit();
+    assert!(call(&mut node).is_ok());
 }
 
 #[test]
@@ -195,48 +153,28 @@ fn long_poll_is_retried_within_a_second() {
     call(&mut node, 20_000, 0).unwrap();
     answer_all(&mut node, &calls[..31]);
     call(&mut node, 20_000, 2_000).unwrap();
+    // The callee has no room, and does not acknowledge the call.
     let first = next_request(&mut node);
-    node.handle_request_failed(at(20_000), first.id);
+    node.handle_reply(at(20_000), first.id, &mut forge(&node, 1, |_| {})).unwrap();
     node.handle_timeout(at(21_000));
     let requests = core::iter::from_fn(|| node.poll_request(at(21_000), &mut Vec::new()));
     assert!(requests.count() > 0);
 }
 
 #[test]
-fn requests_that_expire_together_lower_the_window_unless_this_node_has_paused() {
-    let timeout = Config::lan().requests.timeout;
-    let saturate = |node: &mut Node<u32>, now| {
-        core::iter::from_fn(|| node.send_reliable(now, id(1), b"entry", timeout).ok()).count()
-    };
-    for (pause, window) in [(2_000, 8), (10_000, 16)] {
-        let mut node = taught(1, Config::lan());
-        assert_eq!(saturate(&mut node, at(1)), 16);
-        for millis in (1..=10_001).step_by(pause) {
-            node.handle_timeout(at(millis));
-        }
-        assert_eq!(saturate(&mut node, at(1) + timeout), window);
-    }
-}
-
-#[test]
-fn plain_sends_use_the_reserve_whatever_their_size() {
+fn plain_sends_use_the_reserve_and_queue_for_the_window() {
     let mut node = taught(60, Config::lan());
-    node.enable_request_reserve();
     for member in (1..=60).flat_map(|member| [member; 2]) {
-        node.send(at(1), id(member), &vec![0; 600_000], Delivery::Request).unwrap();
+        node.send(at(1), id(member), &vec![0; 500_000], Delivery::Request).unwrap();
     }
+    assert_eq!(core::iter::from_fn(|| node.poll_request(at(1), &mut Vec::new())).count(), 60);
 }
 
 #[test]
 fn each_size_class_has_its_own_limit() {
     let mut node = taught(1, Config::lan());
-    let mut saturate = |len| {
-        let mut send = || node.send_reliable(at(1), id(1), &vec![0; len], Duration::ZERO).ok();
-        core::iter::from_fn(&mut send).count()
-    };
-    assert_eq!([300_000, 100_000, 4_095, 1].map(&mut saturate), [3, 10, 16, 0]);
-    assert_eq!(saturate(5_000), 3, "half of all slots are taken");
-    assert_eq!(node.call_bottleneck(id(1), Topic::new("put"), 1 << 20), None);
+    let started = [300_000, 100_000, 5_000, 2_000, 1].map(|len| saturate_with(&mut node, 1, len));
+    assert_eq!(started, [1, 1, 8, 16, 0], "the first window has 36 kB");
 }
 
 #[test]

@@ -13,7 +13,8 @@ use super::load::{Flow, Load, MAX_SMALL, Usage};
 use super::message::Question;
 use super::waiting::{FairQueue, QueuedQuery};
 use crate::events::query::QuestionId;
-use crate::transport::slots::MAX_BYTES_PER_CLASS;
+use crate::transport::lane::Lane;
+use crate::transport::slots::{self, MAX_BYTES_PER_CLASS, Traffic};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{CommandError, Instant, NodeId, Topic};
@@ -53,6 +54,8 @@ struct Entry {
     due: Instant,
     /// The requester's deadline.
     deadline: Instant,
+    /// The time that it had left when it was admitted.
+    timeout: Duration,
     topic: Topic,
     /// The slot, if the query is a call.
     slot: Option<u8>,
@@ -124,7 +127,7 @@ impl IncomingQueries {
             max_cached: max_pending,
             load: Load::new(max_pending, secret),
             waiting: FairQueue::new(8 * max_pending),
-            // A topic's window can triple, and so can the calls that overtake a delayed duplicate.
+            // A topic can have 96 calls open, so many overtake a delayed duplicate.
             finished_calls: Finished::new(12 * max_pending, secret),
             finished_queries: Finished::new(4 * max_pending, secret),
         }
@@ -272,7 +275,12 @@ impl IncomingQueries {
             self.evict(now, first);
         }
         let state = State::Open(query.len());
-        self.keep(now, id, Entry { state, due: due.max(now), deadline, topic: flow.topic, slot });
+        let timeout = deadline.saturating_duration_since(now);
+        self.keep(
+            now,
+            id,
+            Entry { state, due: due.max(now), deadline, timeout, topic: flow.topic, slot },
+        );
     }
 
     /// Returns the query with the earliest `time`, skipping entries for which it returns `None`.
@@ -385,6 +393,19 @@ impl IncomingQueries {
     pub(super) fn call_lifetime(&self, query: &QuestionId) -> Option<Range<Instant>> {
         let call = self.entries.get(query).filter(|entry| entry.slot.is_some())?;
         Some(call.due..call.deadline)
+    }
+
+    /// Returns the lane and the deadline of a response. A small one to a query has none, so that leases do not wait.
+    pub(super) fn lane(
+        &self,
+        query: QuestionId,
+        len: usize,
+        max_datagram: usize,
+    ) -> Option<(Lane, Instant)> {
+        let entry =
+            self.entries.get(&query).filter(|it| it.slot.is_some() || len > max_datagram)?;
+        let usage = slots::Usage::new(query.from, Traffic::Response, len);
+        Some((Lane::new(usage, max_datagram, Some(entry.topic), entry.timeout), entry.deadline))
     }
 
     /// Returns when the requester stops waiting.

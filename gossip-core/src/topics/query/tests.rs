@@ -8,6 +8,7 @@ use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
 use crate::transport::draft::Draft;
 use crate::transport::draft::QueryDraft;
+use crate::transport::slots::Bottleneck;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -78,14 +79,14 @@ fn old_responses_and_responses_to_expired_queries_are_evicted() {
             |number| ask_within(&mut world, &mut queries, 1 + number % 4, number, timeout);
         let questions: Vec<_> = (0..64).map(&mut ask).collect();
         let mut answer =
-            |world: &mut World, question| queries.answer(&mut world.cx(), question, Some(&large));
+            |world: &mut World, question| queries.start_response(&mut world.cx(), question, &large);
         for &question in &questions {
-            assert_eq!(answer(&mut world, question), Ok(()));
+            assert_eq!(answer(&mut world, question), Ok(true));
         }
-        assert_eq!(answer(&mut world, last), Err(CommandError::Busy));
+        assert_eq!(answer(&mut world, last), Err(Bottleneck::Lane));
         world.wait(wait);
-        assert_eq!(answer(&mut world, last), Ok(()));
-        assert_eq!(answer(&mut world, questions[0]), Err(CommandError::QuestionOver));
+        assert_eq!(answer(&mut world, last), Ok(true));
+        assert_eq!(answer(&mut world, questions[0]), Ok(false));
     }
 }
 
@@ -316,10 +317,10 @@ fn undelivered_responses_leave_room_for_other_members() {
     let large = alloc::vec![7; 1 << 20];
     for from in 1..20 {
         let question = call(&mut world, &mut queries, from, 0, 0, b"?");
-        assert_eq!(queries.answer(&mut world.cx(), question, Some(&large)).is_ok(), from <= 16);
+        assert_eq!(queries.start_response(&mut world.cx(), question, &large).is_ok(), from <= 16);
     }
     let question = call(&mut world, &mut queries, 20, 0, 0, b"?");
-    assert_eq!(queries.answer(&mut world.cx(), question, Some(&large[..200_000])), Ok(()));
+    assert_eq!(queries.start_response(&mut world.cx(), question, &large[..200_000]), Ok(true));
 }
 
 #[test]
@@ -349,16 +350,20 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     let mut world = World::new(Config::lan(), 2);
     let mut caller = queries();
     let mut callee = queries();
-    let timeout = 60 * SECOND;
-    let handled =
-        caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, Instant::ORIGIN).unwrap();
+    let open_call = |world: &mut World, caller: &mut Queries| {
+        let cx = &mut world.cx();
+        let (call, lane, deadline) = caller.plan_call(cx, id(2), topic(), 1, 60 * SECOND).unwrap();
+        caller.open_call(cx, call, lane, b"?", deadline, Duration::ZERO).unwrap();
+        QueryId(call)
+    };
+    let handled = open_call(&mut world, &mut caller);
     for number in [handled.0].into_iter().chain(0..12_300) {
         let question = call(&mut world, &mut callee, 1, number, 0, b"?");
         callee.answer(&mut world.cx(), question, None).unwrap();
         assert_eq!(delivered_queries(&mut world), 1);
         world.wait(1);
     }
-    let new = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, Instant::ORIGIN).unwrap();
+    let new = open_call(&mut world, &mut caller);
     let now = world.now;
     world.table.claim(now, |claim| claim.phase = Phase::Leaving);
     for query in [handled, new] {

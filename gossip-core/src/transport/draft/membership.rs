@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use crate::NodeId;
-use crate::wire::SendSequence;
 use crate::wire::rank::RankReply;
 
 /// A message of the failure detector, not yet written.
@@ -71,7 +70,6 @@ pub(crate) enum DirectDraft {
         target_tag: u32,
         bytes: Vec<u8>,
         number: u16,
-        sequence: Option<SendSequence>,
     },
     /// The ack to a payload.
     Ack {

@@ -15,6 +15,7 @@ use smallvec::SmallVec;
 pub(crate) use topics::{BroadcastDraft, QueryDraft};
 
 use super::unverified::Class;
+use crate::SendId;
 use crate::id::ShortId;
 use crate::replica::Set;
 use crate::signed::CLAIM_PROOF;
@@ -28,6 +29,8 @@ pub(crate) enum Draft {
     Repair(RepairDraft),
     Join(JoinDraft),
     Direct(DirectDraft),
+    /// The payload of a reliable send.
+    Reliable(SendId),
     Claim(ClaimDraft),
     Broadcast(BroadcastDraft),
     Query(QueryDraft),

@@ -47,6 +47,6 @@ fn acceptance_does_not_wake_the_driver() {
     }
     engine.handle_connection(&request, &Ok(()));
     assert!(woken.as_mut().poll(&mut cx).is_pending());
-    engine.handle_request_failed(&request, &"closed");
+    engine.handle_request_failed(&request, None, &"closed");
     assert!(woken.poll(&mut cx).is_ready());
 }

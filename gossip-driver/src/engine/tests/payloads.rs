@@ -74,6 +74,17 @@ fn payload_with_zero_timeout_arrives_unless_it_has_to_wait() {
 }
 
 #[test]
+fn shutdown_tells_a_queued_send_that_it_was_not_sent() {
+    let nodes = cluster(2, &Config::lan());
+    let send = |_| gossip(&nodes, 0).send_reliable(gossip(&nodes, 1).id(), b"job", SECOND);
+    let sends = Vec::from_iter((0..17).map(send));
+    nodes[0].1.guard.engine().shared.lock().shut_down_node();
+    let results = Vec::from_iter(sends.into_iter().map(|sent| sent.wait_timeout(Duration::ZERO)));
+    assert_eq!(results[15], Some(Err(SendError::Unconfirmed)));
+    assert_eq!(results[16], Some(Err(SendError::Command(CommandError::Stopped))));
+}
+
+#[test]
 fn queued_send_waits_for_a_refutation_until_the_request_timeout_after_the_death() {
     let nodes = cluster(3, &Config::lan());
     let _inbox = gossip(&nodes, 2).events();
@@ -91,9 +102,6 @@ fn queued_send_waits_for_a_refutation_until_the_request_timeout_after_the_death(
 
     run_without_receiver(5 * SECOND - 2 * STEP);
     assert_eq!(block_on(poll_once(&mut queued)), None);
-    let engine = nodes[0].1.guard.engine();
-    let timer = engine.shared.lock().direct.deadline();
-    assert!(timer.is_some_and(|at| at <= engine.now() + 3 * STEP), "{timer:?}");
     run_without_receiver(3 * STEP);
     assert_eq!(
         queued.wait_timeout(Duration::ZERO),

@@ -267,11 +267,11 @@ impl Run {
             self.net.command(host, |node, now| match command {
                 1 => _ = node.query(now, broadcast_topic(), &payload, &Targets::All, timeout),
                 2 => {
-                    let sent = node.send_with_timeout(now, peer, &payload, timeout);
+                    let sent = node.send_reliable(now, peer, &payload, timeout);
                     *self.sends.entry(number).or_default() += usize::from(sent.is_ok());
                 }
                 3 => _ = node.publish(now, broadcast_topic(), &payload, Order::Fifo),
-                4 => node.enable_request_reserve(),
+                4 => node.lift_queue_limit(),
                 5 => _ = node.forget(now, peer),
                 6 => _ = node.remove_key(now, scope, &key),
                 _ => _ = node.set_key(now, scope, &key, &payload, None),

@@ -34,25 +34,20 @@ fn count(sim: &Sim, is_wanted: impl Fn(&QueryEvent) -> bool) -> usize {
         .count()
 }
 
-/// Lets all other nodes make `total` calls as fast as they may. Checks that node 0 gets and answers each once.
+/// Lets all other nodes make `total` calls at once. Checks that node 0 gets and answers each once.
 fn call_at_full_rate(sim: &mut Sim, total: u32, len: impl Fn(u32) -> usize) {
-    let mut next = 0;
     let mut answered = 0;
     let mut asked = BTreeSet::new();
-    let mut waiting = Vec::new();
+    for (number, from) in (0..total).zip((1..sim.len()).cycle()) {
+        call(sim, from, &number.to_le_bytes().repeat(len(number) / 4)).unwrap();
+    }
     while answered < total {
-        for from in 1..sim.len() {
-            let payload = |number: u32| number.to_le_bytes().repeat(len(number) / 4);
-            while next < total && call(sim, from, &payload(next)).is_ok() {
-                next += 1;
-            }
-        }
         sim.run_for(5 * MILLI);
         for logged in sim.take_log() {
             match logged.event {
                 Event::Query(QueryEvent::Asked { question, payload, .. }) => {
                     assert!(asked.insert(payload[..4].to_vec()), "a call arrived twice");
-                    waiting.push((question, payload));
+                    sim.command(0, |node, now| node.answer(now, question, &payload)).unwrap();
                 }
                 Event::Query(QueryEvent::Finished { answered: count, .. }) => {
                     assert_eq!(count, 1, "a call failed");
@@ -61,10 +56,6 @@ fn call_at_full_rate(sim: &mut Sim, total: u32, len: impl Fn(u32) -> usize) {
                 _ => {}
             }
         }
-        waiting.retain(|(question, payload)| {
-            sim.command(0, |node, now| node.answer(now, *question, payload))
-                == Err(CommandError::Busy)
-        });
     }
 }
 
@@ -142,7 +133,7 @@ fn restarted_member_does_not_get_the_call_again() {
     assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Finished { answered: 0, .. })), 1);
 }
 
-/// Lets all other nodes call node 0 as fast as they may for 8 s, while it handles `rate` calls per second. Checks that
+/// Lets all other nodes keep up to 32 calls open for 8 s, while node 0 handles `rate` calls per second. Checks that
 /// each gets half of an equal share in the last 4 s. Returns the number of failed calls.
 fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize {
     let mut sim = cluster(1 + callers, 7);
@@ -150,19 +141,26 @@ fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize
     let payload = vec![7; len];
     let mut queue = VecDeque::new();
     let mut served = vec![0; callers];
+    // That many can start without waiting at their caller.
+    let max_open = (1_048_576 / len).min(32);
+    let mut open = vec![0; callers];
     let mut failed = 0;
     for tick in 0..400 {
         for from in 1..=callers.min(4 * tick) {
-            sim.command(
-                from,
-                |node, now| while node.call(now, to, topic(), &payload, timeout).is_ok() {},
-            );
+            while open[from - 1] < max_open {
+                sim.command(from, |node, now| node.call(now, to, topic(), &payload, timeout))
+                    .unwrap();
+                open[from - 1] += 1;
+            }
         }
         sim.run_for(20 * MILLI);
         for logged in sim.take_log() {
             match logged.event {
                 Event::Query(QueryEvent::Asked { question, .. }) => queue.push_back(question),
-                Event::Query(QueryEvent::Finished { answered: 0, .. }) => failed += 1,
+                Event::Query(QueryEvent::Finished { answered, .. }) => {
+                    open[logged.node - 1] -= 1;
+                    failed += 1 - answered;
+                }
                 Event::Query(QueryEvent::Answered { .. }) if tick >= 200 => {
                     served[logged.node - 1] += 1;
                 }
@@ -199,7 +197,7 @@ fn callers_get_their_shares_when_some_calls_must_time_out() {
 fn leaving_member_refuses_exactly_the_calls_that_it_has_not_delivered() {
     let mut sim = cluster(25, 8);
     sim.set_network(Network { duplicate: 0.2, reorder: 0.2, ..Network::lan() });
-    (1..25).for_each(|from| while call(&mut sim, from, b"job").is_ok() {});
+    (0..24 * 32).for_each(|number| call(&mut sim, 1 + number % 24, b"job").unwrap());
     sim.run_for(30 * SECOND);
     let asked = count(&sim, |event| matches!(event, QueryEvent::Asked { .. }));
     assert!(asked < 24 * 32);
@@ -223,7 +221,9 @@ fn waiting_calls_do_not_overflow_the_event_queue() {
     (1..29).for_each(|from| call(&mut sim, from, b"open").unwrap());
     sim.run_for(SECOND);
     // These fill the topic, and all expire at once.
-    sim.command(0, |node, now| while node.call(now, to, topic(), b"", 5 * SECOND).is_ok() {});
+    for _ in 0..32 {
+        sim.command(0, |node, now| node.call(now, to, topic(), b"", 5 * SECOND)).unwrap();
+    }
     (0..512 - 28 - 32).for_each(|number| call(&mut sim, 1 + number % 16, b"open").unwrap());
     sim.run_for(SECOND);
     sim.take_log();
@@ -233,4 +233,48 @@ fn waiting_calls_do_not_overflow_the_event_queue() {
     assert_eq!(asked(&sim), 0);
     sim.run_for(2 * SECOND);
     assert_eq!(asked(&sim), 12);
+}
+
+/// A base RTT that creeps up shows only after minutes. It would fill the queue, which then drops datagrams.
+#[test]
+fn small_calls_share_a_slow_link_without_loss_for_ten_minutes() {
+    for (len, response) in [(4, 1_000), (1_000, 4)] {
+        let mut sim = cluster(5, 10);
+        let link = Link::mbit(0.5).queue(400 * MILLI);
+        sim.set_access(0, Access::default().uplink(link).downlink(link));
+        (0..4 * 32).for_each(|number| call(&mut sim, 1 + number % 4, &vec![7; len]).unwrap());
+        let dropped =
+            |sim: &Sim| sim.access_stats(0).uplink.dropped + sim.access_stats(0).downlink.dropped;
+        let mut dropped_at_first = 0;
+        let mut served = [0; 4];
+        for tick in 0..30_000 {
+            sim.run_for(20 * MILLI);
+            if tick == 1_000 {
+                dropped_at_first = dropped(&sim);
+            }
+            for logged in sim.take_log() {
+                match logged.event {
+                    Event::Query(QueryEvent::Asked { question, .. }) => {
+                        sim.command(0, |node, now| node.answer(now, question, &vec![7; response]))
+                            .unwrap();
+                    }
+                    Event::Query(QueryEvent::Answered { .. }) => {
+                        served[logged.node - 1] += 1;
+                        call(&mut sim, logged.node, &vec![7; len]).unwrap();
+                    }
+                    _ => {}
+                }
+            }
+        }
+        // The link carries about 34,000 calls in that time.
+        assert!(
+            served.iter().sum::<u32>() > 26_000 && served.iter().all(|it| *it > 4_000),
+            "{served:?}"
+        );
+        assert!(
+            dropped(&sim) - dropped_at_first < 300,
+            "{} drops",
+            dropped(&sim) - dropped_at_first
+        );
+    }
 }

@@ -67,9 +67,16 @@ fn lost_segment_is_retransmitted_after_200_ms() {
 
 #[test]
 fn exited_process_refuses_a_connection_and_a_crashed_host_times_out() {
-    let (took, event) = send(100, |sim| sim.exit(2));
+    let (took, event) = send(100, |sim| {
+        sim.exit(2);
+        let to = sim.id(2);
+        let failures = |sim: &Sim| sim.node(1).stats().traffic.requests_failed;
+        let before = failures(sim);
+        sim.command(1, |node, now| node.send(now, to, b"", Delivery::Request)).unwrap();
+        assert_eq!(sim.run_until(4 * ONE_WAY, |sim| failures(sim) > before), Some(2 * ONE_WAY));
+    });
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })));
-    assert_eq!(took, 2 * ONE_WAY);
+    assert!(took < Config::lan().requests.timeout / 2, "the retries end at the member's death");
 
     let (took, event) = send(100, |sim| sim.crash(2));
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })));

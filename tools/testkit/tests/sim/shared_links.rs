@@ -56,11 +56,14 @@ fn each_direction_has_a_bounded_queue() {
 fn streams_that_time_out_together_waste_the_link() {
     let wan = SharedLink::between([0, 1], [2, 3]);
     let mut sim = cluster(&wan, 100);
-    let to = sim.id(2);
     // One payload alone needs half of the timeout.
     let payload = vec![0; 500_000];
-    for from in [0, 1].repeat(4) {
-        sim.command(from, |node, now| node.send(now, to, &payload, Delivery::Request)).unwrap();
+    for (from, to) in [(0, 2), (0, 3), (1, 2), (1, 3)] {
+        let to = sim.id(to);
+        // Such different timeouts do not wait for each other, and both requests last `requests.timeout`.
+        for timeout in [5, 10].map(Duration::from_secs) {
+            sim.command(from, |node, now| node.send_reliable(now, to, &payload, timeout)).unwrap();
+        }
     }
     sim.run_for(Duration::from_secs(30));
     let carried = sim.shared_link_stats(&wan).forward.bytes;

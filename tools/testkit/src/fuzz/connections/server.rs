@@ -1,8 +1,9 @@
 //! The driver serves one connection with pipelined requests, forged frames and garbage.
 
 use std::future::pending;
+use std::time::Duration;
 
-use gossip_core::{Delivery, RequestId};
+use gossip_core::{Delivery, Node, RequestId};
 
 use super::pair::{NOW, PEER, Pair};
 use super::pipe::Task;
@@ -21,8 +22,8 @@ pub(super) fn run(input: &[u8], chunk: usize) -> Outcome {
     outcome
 }
 
-/// Returns the client's stream, and the genuine requests with which it begins.
-fn draw_stream(choices: &mut Choices<'_>, pair: &mut Pair) -> (Vec<u8>, Vec<RequestId>) {
+/// Returns the client's stream, and the genuine requests with which it begins, each with its sender.
+fn draw_stream(choices: &mut Choices<'_>, pair: &Pair) -> (Vec<u8>, Vec<(Node, RequestId)>) {
     let forge = Forge::new(CLUSTER);
     let mut stream = Vec::new();
     let mut genuine = Vec::new();
@@ -39,11 +40,14 @@ fn draw_stream(choices: &mut Choices<'_>, pair: &mut Pair) -> (Vec<u8>, Vec<Requ
             3 => with_prefix(&forge.datagram(forge.short(id(2)), &choices.bytes(len))),
             _ => {
                 let payload = vec![KEEP_ALIVE; choices.pick(&LENGTHS) + len];
-                pair.peer.send(NOW, id(0), &payload, Delivery::Request).unwrap();
+                // One node would wait for replies once its window is full. A later time gives a higher sequence.
+                let mut sender = pair.peer.clone();
+                let now = NOW + Duration::from_micros(index as u64);
+                sender.send(now, id(0), &payload, Delivery::Request).unwrap();
                 let mut frame = Vec::new();
-                let request = pair.peer.poll_request(NOW, &mut frame).unwrap();
+                let request = sender.poll_request(now, &mut frame).unwrap();
                 if genuine.len() == index {
-                    genuine.push(request.id);
+                    genuine.push((sender, request.id));
                 }
                 with_prefix(&frame)
             }
@@ -53,9 +57,9 @@ fn draw_stream(choices: &mut Choices<'_>, pair: &mut Pair) -> (Vec<u8>, Vec<Requ
 }
 
 fn serve(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
-    let mut pair = Pair::new();
+    let pair = Pair::new();
     let read_by_adapter = choices.below(32);
-    let (stream, genuine) = draw_stream(choices, &mut pair);
+    let (stream, mut genuine) = draw_stream(choices, &pair);
     let (start, rest) = stream.split_at(read_by_adapter.min(stream.len()));
     let served = pair.driver.guard.engine().admit(PEER);
     let mut task = Task::spawn(chunk, |pipe| served.serve(pipe, start, |_| pending::<()>()));
@@ -80,8 +84,8 @@ fn serve(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
         };
         assert_eq!(trailer, KEEP_ALIVE);
         assert!(is_member && !reply.is_empty(), "keep-alive for a non-member, or after a refusal");
-        if let Some(&request) = genuine.get(kept_alive) {
-            pair.peer.handle_reply(NOW, request, &mut reply.to_vec()).unwrap();
+        if let Some((sender, request)) = genuine.get_mut(kept_alive) {
+            sender.handle_reply(NOW, *request, &mut reply.to_vec()).unwrap();
         }
         kept_alive += 1;
         replies = rest;

@@ -40,17 +40,17 @@ fn call_limits(sim: &mut Sim) -> [usize; 2] {
     [call, size_limit(|response| sim.command(1, |node, now| node.answer(now, question, response)))]
 }
 
-/// Makes calls from node 0 until it is busy. Returns how many it accepted.
+/// Makes more calls from node 0 than can be open. Returns how many arrive.
 fn fill_with_calls(sim: &mut Sim, callee: usize, topic: u32) -> usize {
     let to = sim.id(callee);
     let topic = Topic::new(&topic.to_string());
-    let mut call = || sim.command(0, |node, now| node.call(now, to, topic, b"", SECOND));
-    let mut accepted = 0;
-    while call().is_ok() {
-        accepted += 1;
+    sim.command(callee, |node, _| node.accept_queries(topic));
+    sim.record(|logged| matches!(logged.event, Event::Query(QueryEvent::Asked { .. })));
+    for _ in 0..100 {
+        sim.command(0, |node, now| node.call(now, to, topic, b"", 60 * SECOND)).unwrap();
     }
-    assert_eq!(call(), Err(CommandError::Busy));
-    accepted
+    sim.run_for(SECOND / 10);
+    sim.take_log().len()
 }
 
 #[test]
@@ -100,11 +100,14 @@ fn without_requests_everything_must_fit_into_a_datagram() {
 #[test]
 fn open_calls_are_limited_per_topic_per_callee_and_in_total() {
     let mut sim = cluster(10, &Config::lan());
-    for callee in 1..=8 {
-        let accepted = [0, 1, 2, 3, 4].map(|topic| fill_with_calls(&mut sim, callee, topic));
-        assert_eq!(accepted, [32, 32, 32, 32, 0]);
+    let mut fill = |callee| [0, 1, 2, 3, 4].map(|topic| fill_with_calls(&mut sim, callee, topic));
+    for callee in 1..=4 {
+        assert_eq!(fill(callee), [96, 24, 6, 2, 0]);
     }
-    assert_eq!(fill_with_calls(&mut sim, 9, 0), 0, "1,024 are open");
+    for callee in 5..=8 {
+        assert_eq!(fill(callee), [32, 32, 32, 32, 0], "half of all calls are open");
+    }
+    assert_eq!(fill(9), [0; 5], "1,024 are open");
 }
 
 #[test]

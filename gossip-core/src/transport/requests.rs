@@ -1,17 +1,11 @@
 //! Requests: bulk transfers and reliable messages, sent over the driver's streams.
 
-pub(crate) mod reliable;
-
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::ops::Range;
 
-use reliable::ReliableSend;
-
-use super::draft::{
-    Content, DetectorDraft, DirectDraft, Draft, KeysDraft, QueryDraft, RepairDraft, RumorDraft,
-};
+use super::draft::{Content, DetectorDraft, Draft, KeysDraft, QueryDraft, RepairDraft, RumorDraft};
 use super::slots::{SlotKind, Slots, Usage, size_class};
-use super::window::Operation;
 use crate::id::{ShortId, ShortIds};
 use crate::member::{Slot, Table};
 use crate::replica::Set;
@@ -20,7 +14,9 @@ use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::wire::keys::{HistoryPosition, PieceWant};
 use crate::wire::{Channel, SealTag};
-use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
+use crate::{
+    Address, Config, ConnectionOutcome, Instant, NodeId, QuestionId, SendId, TrafficStats,
+};
 
 /// Number of further requests for one page, if its reply does not fit into a frame.
 pub(crate) const MAX_RETRIES: u8 = u8::MAX;
@@ -74,6 +70,20 @@ impl RequestInfo {
     }
 }
 
+/// A call, a response or a reliable send of this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum OperationId {
+    Call(u32),
+    Response(QuestionId),
+    Send(SendId),
+}
+
+impl OperationId {
+    pub(crate) fn is_send(self) -> bool {
+        matches!(self, Self::Send(_))
+    }
+}
+
 /// The purpose of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RequestKind {
@@ -93,8 +103,8 @@ pub(crate) enum RequestKind {
     Question(u32),
     /// Delivery of an answer that is too large for a datagram.
     Answer(QuestionId),
-    /// Delivery of a payload.
-    Payload(ReliableSend),
+    /// Delivery of a payload to one generation of a member.
+    Payload { id: SendId, target_tag: u32 },
 }
 
 impl RequestKind {
@@ -103,20 +113,17 @@ impl RequestKind {
         Self::Sync { set, first, last: ShortId(u32::MAX), next: None, retries_left }
     }
 
-    pub(crate) fn is_application_data(&self) -> bool {
-        matches!(self, Self::Payload(_) | Self::Answer(_))
-    }
-
     pub(crate) fn is_probe(&self) -> bool {
         matches!(self, Self::Ping { .. })
     }
 
-    /// Returns whether both carry the same call, or the same response.
-    pub(crate) fn carries_the_same_as(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Question(one), Self::Question(other)) => one == other,
-            (Self::Answer(one), Self::Answer(other)) => one == other,
-            _ => false,
+    /// Returns the application data that it carries.
+    pub(crate) fn operation(&self) -> Option<OperationId> {
+        match *self {
+            Self::Question(id) => Some(OperationId::Call(id)),
+            Self::Answer(id) => Some(OperationId::Response(id)),
+            Self::Payload { id, .. } => Some(OperationId::Send(id)),
+            _ => None,
         }
     }
 
@@ -140,12 +147,7 @@ impl RequestKind {
             }
             &mut Self::Question(id) => Draft::Query(QueryDraft::Question { id }),
             Self::Answer(question) => Draft::Query(QueryDraft::Answer(*question)),
-            Self::Payload(send) => Draft::Direct(DirectDraft::Payload {
-                target_tag: send.target_tag,
-                bytes: core::mem::take(&mut send.bytes),
-                number: 0,
-                sequence: Some(send.sequence),
-            }),
+            &mut Self::Payload { id, .. } => Draft::Reliable(id),
         }
     }
 }
@@ -156,28 +158,21 @@ pub(crate) struct InFlight {
     pub(crate) to: NodeId,
     pub(crate) kind: RequestKind,
     pub(crate) deadline: Instant,
-    /// Whether the driver has reported that its connection was accepted.
-    pub(crate) is_accepted: bool,
+    /// What the driver has reported about its connection.
+    pub(crate) connection: Option<ConnectionOutcome>,
+    /// Whether the driver has reported that a retry would fail too.
+    pub(crate) is_aborted: bool,
     /// Its authentication tag, to which that of the reply is bound.
     tag: SealTag,
     pub(crate) usage: Usage,
-    /// `None` for a send to a member that has died.
-    slot: Option<SlotKind>,
-    /// Set for application data.
-    pub(crate) operation: Option<Operation>,
-    /// When it fails. For a send to a departed member, that is before the deadline.
-    expiry: Instant,
-    /// When the backoff before its next attempt ends.
-    retry_at: Option<Instant>,
+    slot: SlotKind,
+    /// For application data, the time from its start until its caller stops waiting.
+    pub(crate) awaited: Option<Range<Instant>>,
     /// The number of its frame among all frames of this node, once the driver has taken it.
     frame_number: Option<u64>,
 }
 
 impl InFlight {
-    fn next_timeout(&self) -> Instant {
-        self.retry_at.map_or(self.expiry, |at| at.min(self.expiry))
-    }
-
     /// Returns whether the frame `number` would push this request out of the replay window.
     fn lags(&self, number: u64) -> bool {
         !self.kind.is_probe() && self.frame_number.is_some_and(|own| number >= own + REPLAY_WINDOW)
@@ -194,7 +189,7 @@ impl InFlight {
 
     /// Returns whether an ack with this nonce acknowledges this request's payload or call.
     pub(crate) fn is_acked_by(&self, nonce: u32) -> bool {
-        matches!(self.kind, RequestKind::Payload(ReliableSend { target_tag: tag, .. }) | RequestKind::Question(tag) if tag == nonce)
+        matches!(self.kind, RequestKind::Payload { target_tag: tag, .. } | RequestKind::Question(tag) if tag == nonce)
     }
 }
 
@@ -216,7 +211,7 @@ pub(crate) struct Requests {
     waiting: VecDeque<RequestId>,
     count: u64,
     send_count: u64,
-    rng: Rng,
+    pub(crate) rng: Rng,
 }
 
 impl Requests {
@@ -240,7 +235,7 @@ impl Requests {
     pub(crate) fn start(
         &mut self,
         deadline: Instant,
-        operation: Option<Operation>,
+        awaited: Option<Range<Instant>>,
         config: &Config,
         stats: &mut TrafficStats,
         usage: Usage,
@@ -249,35 +244,30 @@ impl Requests {
         if !config.requests.enabled {
             return false;
         }
-        let own_slot = operation.as_ref().and_then(|_| self.slots.find_for(usage.to, true).ok());
-        let Some(slot) = own_slot.or(self.slots.find_shared()) else {
+        let slot =
+            if awaited.is_some() { self.slots.find(usage).ok() } else { self.slots.find_shared() };
+        let Some(slot) = slot else {
             stats.requests_dropped += 1;
             return false;
         };
-        let id = self.insert(InFlight {
+        self.slots.acquire(usage, slot);
+        self.count += 1;
+        let id = RequestId(self.count);
+        let request = InFlight {
             to: usage.to,
             usage,
             kind,
             deadline,
-            is_accepted: false,
+            connection: None,
+            is_aborted: false,
             tag: SealTag::default(),
-            slot: Some(slot),
-            operation,
-            expiry: deadline,
-            retry_at: None,
+            slot,
+            awaited,
             frame_number: None,
-        });
+        };
+        self.in_flight.set(id, deadline, request);
         self.waiting.push_back(id);
         true
-    }
-
-    /// Gives a request a new id, so that the driver's reports about an earlier attempt do not affect it.
-    fn insert(&mut self, request: InFlight) -> RequestId {
-        self.slots.acquire(request.usage, request.slot);
-        self.count += 1;
-        let id = RequestId(self.count);
-        self.in_flight.set(id, request.next_timeout(), request);
-        id
     }
 
     /// Takes the next request for the driver, with its receiver and its draft.
@@ -311,15 +301,12 @@ impl Requests {
         }
     }
 
-    /// Records the tag of a request's frame, and takes back a payload or the rest of a draft that did not fit. The rest
-    /// follows the reply: frames that share a slow link would all time out together.
+    /// Records the tag of a request's frame, and takes back the rest of a draft that did not fit. The rest follows
+    /// the reply: frames that share a slow link would all time out together.
     pub(crate) fn on_sent(&mut self, id: RequestId, tag: SealTag, draft: Draft, has_rest: bool) {
         let Some(request) = self.in_flight.get_mut(&id) else { return };
         request.tag = tag;
         match (draft, &mut request.kind) {
-            (Draft::Direct(DirectDraft::Payload { bytes, .. }), RequestKind::Payload(send)) => {
-                send.bytes = bytes;
-            }
             (
                 Draft::Repair(RepairDraft { content: Content::Range { first, .. }, .. }),
                 RequestKind::Sync { next, .. },
@@ -337,33 +324,22 @@ impl Requests {
         self.in_flight.next()
     }
 
-    /// Takes a request that has had no reply in time, and queues the retries that are due.
+    /// Takes a request that has had no reply in time.
     pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<InFlight> {
-        loop {
-            let (id, mut request) = self.in_flight.pop(now)?;
-            if request.expiry <= now {
-                self.release(id, &request);
-                return Some(request);
-            }
-            request.retry_at = None;
-            self.in_flight.set(id, request.expiry, request);
-            self.waiting.push_back(id);
-        }
+        let (id, request) = self.in_flight.pop(now)?;
+        self.release(id, &request);
+        Some(request)
     }
 
-    /// Takes the oldest request to a member that ends with its death.
-    pub(crate) fn pop_to(&mut self, member: NodeId) -> Option<InFlight> {
+    /// Takes the oldest request that matches.
+    pub(crate) fn pop_matching(&mut self, matches: &dyn Fn(&InFlight) -> bool) -> Option<InFlight> {
         let all = self.in_flight.iter_with_deadlines();
-        let matching = all.filter(|(.., request)| {
-            request.to == member
-                && !matches!(request.kind, RequestKind::Ping { .. } | RequestKind::Payload(_))
-        });
-        self.close(matching.map(|(id, ..)| *id).min()?)
+        self.close(all.filter(|(.., request)| matches(request)).map(|(id, ..)| *id).min()?)
     }
 
     pub(crate) fn info(&self, id: RequestId) -> Option<RequestInfo> {
-        let InFlight { to, kind, operation, .. } = self.in_flight.get(&id)?;
-        let retried_until = operation.as_ref().map(|it| it.awaited.end);
+        let InFlight { to, kind, awaited, .. } = self.in_flight.get(&id)?;
+        let retried_until = awaited.as_ref().map(|it| it.end);
         Some(RequestInfo { member: *to, is_probe: kind.is_probe(), retried_until })
     }
 
@@ -377,9 +353,8 @@ impl Requests {
         self.in_flight.get(&id).map(|request| Channel::Reply(request.tag))
     }
 
-    /// Returns a request that is in flight, if it is a ping.
-    pub(crate) fn ping_mut(&mut self, id: RequestId) -> Option<&mut InFlight> {
-        self.in_flight.get_mut(&id).filter(|it| it.kind.is_probe())
+    pub(crate) fn get_mut(&mut self, id: RequestId) -> Option<&mut InFlight> {
+        self.in_flight.get_mut(&id)
     }
 
     /// Removes a request that is in flight.
@@ -394,16 +369,10 @@ impl Requests {
         self.waiting.retain(|waiting| *waiting != id);
     }
 
-    /// Drops all requests. Returns the ids of their payloads.
-    pub(crate) fn clear(&mut self) -> Vec<SendId> {
+    /// Drops all requests.
+    pub(crate) fn clear(&mut self) {
         self.waiting.clear();
-        let end = Instant::from_micros(u64::MAX);
-        let dropped = core::iter::from_fn(|| self.pop_expired(end));
-        let payload = |request: InFlight| match request.kind {
-            RequestKind::Payload(send) => Some(send.id),
-            _ => None,
-        };
-        dropped.filter_map(payload).collect()
+        while self.pop_expired(Instant::from_micros(u64::MAX)).is_some() {}
     }
 
     /// Returns whether a comparison of versions of a set is in flight, or a push of the records that it found.
