@@ -11,12 +11,16 @@
 //! ids. Each further page is at most 16 times as wide, and sized so that its reply takes a third of `requests.timeout`,
 //! or has 32 KiB if that is more.
 //!
-//! Descents and sweeps continue during a pass, because each page takes an RTT. Some keys therefore arrive twice.
+//! While pages arrive on time, this node starts no descent, and ignores those of the source. They would bring the same
+//! keys. Its sweeps continue.
 //!
 //! # Failures
 //!
 //! After `requests.timeout`, the last other member whose roots differed becomes the source and continues the pass. A
-//! stalled or hostile source therefore costs at most two timeouts. A failed page restarts the pass at a width of 1/256.
+//! hostile source therefore costs at most two timeouts. In this node's zone, a member that differs in many keys also
+//! takes over once a page is *late*: after a third of the timeout, if the last page has shown a fast link.
+//!
+//! A failed page restarts the pass at a width of 1/256.
 //! If the first page fails, the node falls back to datagrams and lets peers push. Further passes back off with jitter,
 //! and each starts with a quarter of the width.
 
@@ -94,7 +98,7 @@ struct Pass {
     width: u64,
     /// When the current page was requested.
     requested_at: Instant,
-    /// When peers may push again if the pass has had no reply.
+    /// When the current page is late. If the pass has had no reply, peers may then push again.
     overdue_at: Instant,
     has_reply: bool,
     /// Whether this node is known to lack keys. Otherwise the pass may only find that the source lacks some.
@@ -147,6 +151,25 @@ impl Transfer {
     /// Returns whether a peer may cause a pass to begin.
     pub(crate) fn may_begin(&self, now: Instant) -> bool {
         matches!(self.stage, Stage::Cooldown { until } | Stage::Failed { until } if until <= now)
+    }
+
+    /// Returns whether a pass has had a reply, and its page is not late.
+    pub(crate) fn is_on_time(&self, now: Instant) -> bool {
+        matches!(self.stage, Stage::Running(pass) if pass.has_reply && now < pass.overdue_at)
+    }
+
+    /// Returns whether the source has stopped replying, and this other member can take over.
+    pub(crate) fn is_stalled_beside(&self, now: Instant, member: NodeId) -> bool {
+        let Stage::Running(pass) = self.stage else { return false };
+        pass.has_reply && pass.overdue_at <= now && pass.successor == Some(member)
+    }
+
+    /// Returns whether a pass can begin: this node has streams, none is running, and no recent one has failed.
+    pub(crate) fn is_available(&self, now: Instant, config: &Config) -> bool {
+        config.requests.enabled
+            && self.page().is_none()
+            && self.can_pull(now)
+            && self.retry_at <= now
     }
 
     /// Returns whether this node seems able to pull keys, so that no peer needs to push them.
@@ -237,6 +260,10 @@ impl Transfer {
         self.backoff = Backoff::NONE;
         self.advance(done);
         pass.remaining -= done;
+        let longest = config.requests.timeout / PAGES_PER_TIMEOUT as u32;
+        let expected = now.saturating_duration_since(pass.requested_at) * MAX_GROWTH as u32;
+        // On a slow link, a page that takes longer than planned is no sign of a stall.
+        pass.overdue_at = now + if expected < longest { longest } else { config.requests.timeout };
         pass.adapt(now, config, reply, if done == 0 { width } else { done });
         if pass.remaining == 0 {
             return self.begin_cooldown(now, config);

@@ -110,6 +110,34 @@ fn source_that_stalls_costs_one_timeout() {
 }
 
 #[test]
+fn source_that_stalls_does_not_hold_up_the_others() {
+    for stalled in 0..3 {
+        let mut sim = cluster(3, 1_000, 4_000);
+        let newcomer = join_behind(&mut sim, 100.0);
+        sim.run_until(5 * SECOND, has(newcomer, 50)).unwrap();
+        sim.apply(&Fault::CutRequests(vec![stalled]));
+        sim.run_until(6 * SECOND, has(newcomer, 1_000)).unwrap();
+    }
+}
+
+#[test]
+fn batch_of_writes_crosses_a_slow_link_about_once() {
+    for (keys, len) in [(4_000, 1_000), (2_000, 2_000)] {
+        let config = Config::lan().with(|config| config.keys.max_per_member = 10_000);
+        let mut sim = Sim::formed_cluster(2, SimConfig::new(1), &config);
+        sim.set_distances(|_, _| LATENCY);
+        sim.set_access(0, Access::default().uplink(Link::mbit(2.0)));
+        sim.run_for(5 * SECOND);
+        sim.command(0, |node, now| write_keys(node, now, keys, len));
+        let took = sim.run_until(60 * SECOND, has(1, keys)).unwrap();
+        let traffic = sim.node(0).stats().traffic;
+        let sent = (traffic.datagram_bytes_sent + traffic.frame_bytes_sent) as usize;
+        let outcome = format!("{sent} bytes and {} datagrams in {took:?}", traffic.datagrams_sent);
+        assert!(sent < keys * len * 3 / 2 && traffic.datagrams_sent < keys as u64, "{outcome}");
+    }
+}
+
+#[test]
 fn keys_come_by_datagram_if_streams_hang() {
     let mut sim = cluster(3, 1_000, 1_000);
     sim.apply(&Fault::CutRequests(vec![0, 1, 2]));
