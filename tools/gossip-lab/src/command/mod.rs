@@ -94,7 +94,7 @@ fn run_guarantees(options: &Options, scenario: &Guarantees) -> Result<(), Error>
         let report = scenario.run(options.seed, cores(), done)?;
         if !options.json {
             if scenario.runs == 1 {
-                println!("{}", scenario.describe(options.seed));
+                println!("{}", scenario.describe(scenario.seeds(options.seed)?[0]));
             }
             for line in report.failures() {
                 println!("{line}");

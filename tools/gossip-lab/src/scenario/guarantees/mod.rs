@@ -35,6 +35,9 @@ pub struct Guarantees {
     /// Apply only this check, such as keys/ready-early. The runs stay the same.
     #[arg(long, value_name = "NAME")]
     pub check: Option<String>,
+    /// Skip seeds until --runs of them overload a link, without a fault and at a moderate cost. Few others do.
+    #[arg(long, conflicts_with = "gate")]
+    pub overloaded: bool,
     /// Succeed if exactly the checks that are known to fail do so, no more often than known, and each check applies in
     /// ten runs.
     #[arg(long, conflicts_with = "check")]
@@ -96,13 +99,38 @@ impl Guarantees {
             let names: Vec<_> = Check::of(self.of).map(|check| check.name).collect();
             return Err(format!("--check must be one of {}", names.join(", ")));
         }
+        let seeds = self.seeds(first)?;
         let verdicts = in_parallel(self.runs, threads, |number| {
             let _done = CallOnDrop(&done);
-            evaluate(&Plan::draw(first.wrapping_add(number), self.of), &checks)
+            evaluate(&Plan::draw(seeds[number as usize], self.of), &checks)
         });
-        let seeds = (0..).map(|number| first.wrapping_add(number));
         let tolerated = if self.gate { gate::FAILING } else { &[] };
-        Ok(Report { subject: self.of, checks, tolerated, runs: seeds.zip(verdicts).collect() })
+        Ok(Report {
+            subject: self.of,
+            checks,
+            tolerated,
+            runs: seeds.into_iter().zip(verdicts).collect(),
+        })
+    }
+
+    /// Returns the seeds of all runs.
+    ///
+    /// # Errors
+    ///
+    /// The subject has too few overloaded runs.
+    pub fn seeds(&self, first: u64) -> Result<Vec<u64>, Error> {
+        /// The seeds to try for each overloaded run.
+        const MAX_TRIES: u64 = 1_000;
+        let tried = (0..self.runs * MAX_TRIES).map(|number| first.wrapping_add(number));
+        let chosen =
+            tried.filter(|&seed| !self.overloaded || Plan::draw(seed, self.of).is_overloaded());
+        let seeds: Vec<_> = chosen.take(self.runs as usize).collect();
+        if seeds.len() as u64 == self.runs {
+            Ok(seeds)
+        } else {
+            Err("too few runs of this subject overload a link: use --of calls or --of topics"
+                .to_owned())
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use super::check::{Run, Sentence};
 use super::gate::FAILING;
 use super::plan::{FaultKind, Plan, Transport, shrink};
-use super::{Check, Report, Subject, cluster, evaluate};
+use super::{Check, Guarantees, Report, Subject, cluster, evaluate};
 
 /// Iterates over the plans of a subject that take about a second in a debug build.
 fn cheap_plans(subject: Subject) -> impl Iterator<Item = Plan> {
@@ -29,6 +29,18 @@ fn checks_hold_on_a_few_seeds() {
             report.coverage().any(|(check, it)| is_own(check) && it.applied > 0),
             "{subject:?}"
         );
+    }
+}
+
+#[test]
+fn filter_selects_the_seeds_that_overload_a_link() {
+    let seeds =
+        |of| Guarantees { of, runs: 3, check: None, overloaded: true, gate: false }.seeds(1);
+    let chosen = seeds(Subject::Calls).unwrap();
+    assert!(chosen[2] > 3, "{chosen:?}");
+    for seed in chosen {
+        let plan = Plan::draw(seed, Subject::Calls);
+        assert!(plan.faults.is_empty() && !plan.is_light(), "{plan}");
     }
 }
 

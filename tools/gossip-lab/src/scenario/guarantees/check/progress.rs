@@ -120,10 +120,10 @@ impl<'r> Undisturbed<'r> {
         if flows.len() < 2 {
             return Ok(0);
         }
+        let rivals = flows.len() as f64;
         let mut cases = Cases::default();
         for ((number, process), operations) in flows {
             let load = self.loads[&number];
-            let rivals = (load.active() * self.loads.len()) as f64;
             let share = efficiency.clamp(MIN_PEAK, 1.0) * self.capacity(number, time) / rivals;
             // Its rivals may fill the queues, so that its few open operations take longer.
             let limit = self.run.plan.open_limit(load, self.run.plan.loaded_rtt());

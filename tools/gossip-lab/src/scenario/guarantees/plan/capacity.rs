@@ -151,6 +151,21 @@ impl Plan {
         self.are_light(|_| true)
     }
 
+    /// Returns whether calls, sends or messages exceed the capacity of a cluster that does not change, and the run is
+    /// cheap enough to make hundreds of them.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        const MAX_PACKETS: f64 = 150_000.0;
+        let is_bulk =
+            |load: &&Load| load.kind.request().is_some() || load.kind == LoadKind::Publish;
+        let utilization: f64 =
+            self.loads.iter().filter(is_bulk).map(|load| self.utilization(load)).sum();
+        let cost: f64 = self.loads.iter().map(|load| self.cost(load)).sum();
+        utilization > 1.0
+            && self.faults.is_empty()
+            && self.newcomers.is_none()
+            && cost <= MAX_PACKETS
+    }
+
     /// Returns the seconds that the bottleneck needs for what the publishers may accept before they slow down.
     pub(crate) fn initial_burst_seconds(&self) -> f64 {
         let burst = |load: &Load| {
