@@ -15,7 +15,7 @@ pub(crate) struct Lane {
     /// `None` for reliable sends. A handler can thus make calls on another topic while its own is full.
     pub(crate) topic: Option<Topic>,
     /// The logarithm of the timeout. In one queue, long timeouts would starve short ones.
-    patience: u8,
+    timeout_class: u8,
 }
 
 impl Lane {
@@ -27,7 +27,8 @@ impl Lane {
     ) -> Self {
         let Usage { to, class, len } = usage;
         let is_datagram = class.traffic != Traffic::Send && len <= max_datagram;
-        Self { to, class, is_datagram, topic, patience: timeout.as_secs().max(1).ilog2() as u8 }
+        let timeout_class = timeout.as_secs().max(1).ilog2() as u8;
+        Self { to, class, is_datagram, topic, timeout_class }
     }
 
     pub(crate) fn usage(self, len: usize) -> Usage {
